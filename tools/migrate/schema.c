@@ -68,16 +68,30 @@ static err_t read_hosts(struct schema *s, enum side side, struct bytes local, st
     return text.n ? OK : fail_set(fail, ERR_PROTOCOL, "%s has no host ID", s->servers[side]->label);
 }
 
-err_t schema_connect_for_import(struct schema *s, const char *option, const char *what,
-                                struct fail *fail)
+static err_t connect_for_import(struct schema *s, uint32_t turn, const char *option,
+                                const char *what, struct fail *fail)
 {
-    TRY(server_connect(s->servers[TO], s->net, 0, (struct connection_owner){0}, &s->connections[TO],
-                       fail));
+    net_close(s->connections[TO]);
+    s->connections[TO] = NULL;
+    TRY(server_connect(s->servers[TO], s->net, turn, (struct connection_owner){0},
+                       &s->connections[TO], fail));
     if (bytes_is_null(connection_supported(net_machine(s->connections[TO]), option)))
         return fail_set(fail, ERR_CONFIG,
                         "TO does not accept %s: it is not Helenus, or it is an older version",
                         what);
     return OK;
+}
+
+err_t schema_connect_for_import(struct schema *s, const char *option, const char *what,
+                                struct fail *fail)
+{
+    /* The error is that of the first host. */
+    struct fail later = {.arena = fail->arena};
+    err_t err = connect_for_import(s, 0, option, what, fail);
+    for (uint32_t turn = 1; err != OK && turn < s->servers[TO]->hosts_count; turn++)
+        if (connect_for_import(s, turn, option, what, &later) == OK)
+            err = OK;
+    return err;
 }
 
 err_t schema_check_servers(struct schema *s, struct fail *fail)

@@ -33,7 +33,8 @@ struct schema {
 
 /* True of a keyspace that servers make themselves. */
 bool schema_is_of_the_server(struct bytes keyspace);
-/* Connects to TO, which must announce `option` in SUPPORTED. `what` is what it would import. */
+/* Connects to the first host of TO that is up and announces `option` in SUPPORTED. `what` is what
+ * it would import. */
 err_t schema_connect_for_import(struct schema *s, const char *option, const char *what,
                                 struct fail *fail) MUST_USE;
 /* Refuses clusters that cannot be copied between: of another partitioner, or one and the same.
