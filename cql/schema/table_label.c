@@ -5,6 +5,7 @@
 #include "cql/schema/items.h"
 
 enum { OWN_NAME_BYTES_MIN = 3, OWN_NAME_BYTES_MAX = 255 };
+#define WORD "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 
 struct bytes table_label(const struct table *t, struct arena *a)
 {
@@ -27,13 +28,16 @@ static bool may_be_own_name(const struct schema *s, struct bytes keyspace, struc
            !(name.n >= log.n && bytes_equal(bytes_skip(name, name.n - log.n), log));
 }
 
+static bool is_of_api(struct bytes name)
+{
+    return name.n >= OWN_NAME_BYTES_MIN && name.n <= OWN_NAME_BYTES_MAX &&
+           ascii_trim(name, WORD "-.").n == 0;
+}
+
 /* True of a name that DynamoDB's API allows, and CQL does not. */
 static bool is_only_of_api(struct bytes name)
 {
-#define WORD "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
-    return name.n >= OWN_NAME_BYTES_MIN && name.n <= OWN_NAME_BYTES_MAX &&
-           ascii_trim(name, WORD).n && ascii_trim(name, WORD "-.").n == 0;
-#undef WORD
+    return is_of_api(name) && ascii_trim(name, WORD).n;
 }
 
 struct bytes table_cql_name(const struct schema *s, struct bytes keyspace, struct bytes name,
@@ -46,6 +50,19 @@ struct bytes table_cql_name(const struct schema *s, struct bytes keyspace, struc
     if (t)
         return t->kind == TABLE_KIND_ITEMS && bytes_equal(t->items->name, name) ? hashed : name;
     return is_only_of_api(name) && !schema_view(s, keyspace, hashed) ? hashed : name;
+}
+
+struct bytes table_new_cql_name(const struct schema *s, struct bytes keyspace, struct bytes name,
+                                struct arena *a)
+{
+    const struct table *t = schema_table(s, keyspace, name);
+    if (!bytes_equal_str(keyspace, DYNAMODB_KEYSPACE) || !is_of_api(name) ||
+        (t && table_traits(t)->is_visible) || schema_view(s, keyspace, name))
+        return name;
+    struct bytes hashed = item_table_cql_name(name, a);
+    if ((t = schema_table(s, keyspace, hashed)))
+        return t->kind == TABLE_KIND_ITEMS && bytes_equal(t->items->name, name) ? hashed : name;
+    return schema_view(s, keyspace, hashed) ? name : hashed;
 }
 
 struct bytes table_shown_name(const struct schema *s, struct bytes keyspace, struct bytes cql_name)

@@ -19,6 +19,10 @@ struct bytes table_label(const struct table *t, struct arena *a);
  * restores. */
 struct bytes table_cql_name(const struct schema *s, struct bytes keyspace, struct bytes name,
                             struct arena *a);
+/* Does that for a table that may be about to be created. Every name that DynamoDB's API would look
+ * for under a hash is then translated, or else the API could not find the new table. */
+struct bytes table_new_cql_name(const struct schema *s, struct bytes keyspace, struct bytes name,
+                                struct arena *a);
 /* Returns the own name of such a table, which lives as long as s, and otherwise cql_name. */
 struct bytes table_shown_name(const struct schema *s, struct bytes keyspace, struct bytes cql_name);
 

@@ -21,7 +21,7 @@ static bool is_dynamodb(const char *keyspace)
 /* --- Arguments -------------------------------------------------------------------------------- */
 
 /* The value is "keyspace.table", or a table if the argument "keyspace" is there. */
-static void resolve(struct admin_request *r, json_t *value)
+static void resolve(struct admin_request *r, json_t *value, bool may_be_new)
 {
     const char *text = json_string_value(value), *keyspace = admin_text(r, "keyspace"),
                *prefix = keyspace ? "" : PREFIX;
@@ -29,7 +29,8 @@ static void resolve(struct admin_request *r, json_t *value)
         !bytes_starts_with(bytes_str(text), bytes_str(prefix)))
         return;
     struct bytes own = bytes_str(text + strlen(prefix)),
-                 name = table_cql_name(schema_of(r), bytes_str(DYNAMODB_KEYSPACE), own, &r->arena);
+                 name = (may_be_new ? table_new_cql_name : table_cql_name)(
+                     schema_of(r), bytes_str(DYNAMODB_KEYSPACE), own, &r->arena);
     if (bytes_equal(name, own))
         return;
     json_object_set_new(json_member(r->args, GIVEN, json_object), arena_cstr(&r->arena, name),
@@ -41,9 +42,10 @@ static void resolve(struct admin_request *r, json_t *value)
 static void resolve_argument(struct admin_request *r, const char *name)
 {
     json_t *value = json_object_get(r->args, name);
-    resolve(r, value);
+    bool may_be_new = strcmp(name, "into") == 0;
+    resolve(r, value, may_be_new);
     for (size_t i = 0; i < json_array_size(value); i++)
-        resolve(r, json_array_get(value, i));
+        resolve(r, json_array_get(value, i), may_be_new);
 }
 
 void table_names_resolve(struct admin_request *r)

@@ -140,6 +140,8 @@ def test_restores(node, tmp_path):
 
     copies = {'copy': 'prod-orders', 'prod-orders-before': hashed('prod-orders'),
               'a.b': 'prod-orders', '...': 'prod-orders', 'x-' * 127 + 'x': 'prod-orders'}
+    copies |= dict.fromkeys(('helenus_x', 'a_cdc_log', 'y' * 161, 'y' * 255, 'request-tokens'),
+                            'prod-orders')
     for copy, source in copies.items():
         restore(source, f'dynamodb.{copy}')
         assert origin_of(db, copy) == 'prod-orders'
