@@ -142,10 +142,13 @@ bool __wrap_saved_level_link(struct saved_level *l, struct bytes fingerprint,
 
 WRAPS(restore_items_prepare_copy);
 struct restore_items_warnings __wrap_restore_items_prepare_copy(const struct table *saved,
-                                                                struct table *copy, struct arena *a)
+                                                                struct table *copy,
+                                                                struct bytes own_name,
+                                                                struct arena *a)
 {
-    return plant_is(PLANT_COPY_KEEPS_TTL) ? (struct restore_items_warnings){0}
-                                          : __real_restore_items_prepare_copy(saved, copy, a);
+    return plant_is(PLANT_COPY_KEEPS_TTL)
+               ? (struct restore_items_warnings){0}
+               : __real_restore_items_prepare_copy(saved, copy, own_name, a);
 }
 
 WRAPS(restore_items_check_target);
