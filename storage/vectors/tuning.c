@@ -72,9 +72,10 @@ struct tuned tuning_choose(const struct tuning *t, const struct tuned_kinds *res
                            enum search_kind kind, uint32_t enough)
 {
     struct tuned own = results->of[kind], rows = results->of[SEARCH_OF_ROW];
-    if (t->kinds[kind].added >= enough)
-        return own;
-    own.reach = t->kinds[SEARCH_OF_ROW].added >= enough ? fmaxf(own.reach, rows.reach) : 0;
+    if (t->kinds[SEARCH_OF_ROW].added >= enough)
+        own.reach = fmaxf(own.reach, rows.reach);
+    else if (t->kinds[kind].added < enough)
+        own.reach = 0;
     own.lists = own.lists ? own.lists : rows.lists;
     return own;
 }

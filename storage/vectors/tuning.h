@@ -47,8 +47,8 @@ struct tuned_kinds {
 };
 /* Returns what gives this recall with a margin, by the samples of one kind. */
 struct tuned tuning_result(const struct tuning *t, enum search_kind kind, float recall);
-/* Returns what a search of that kind is to use. With fewer than `enough` samples, it has at least
- * the reach of the searches for stored vectors. */
+/* Returns what a search of that kind is to use. Its samples may all be of a few easy queries, so it
+ * has at least the reach of the searches for stored vectors. A reach takes `enough` samples. */
 struct tuned tuning_choose(const struct tuning *t, const struct tuned_kinds *results,
                            enum search_kind kind, uint32_t enough);
 /* True if the latest searches of that kind have scanned several times as large a share of the

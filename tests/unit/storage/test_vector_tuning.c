@@ -51,7 +51,7 @@ static void the_reach_leaves_a_margin(void **state)
     assert_true(reach_of(SEARCH_WIDE) == 0);
 }
 
-static void a_new_kind_has_at_least_the_reach_of_stored_vectors(void **state)
+static void each_kind_has_at_least_the_reach_of_stored_vectors(void **state)
 {
     (void)state;
     add(SEARCH_OF_ROW, ENOUGH, 1, 0.01f);
@@ -61,7 +61,7 @@ static void a_new_kind_has_at_least_the_reach_of_stored_vectors(void **state)
     assert_true(reach_of(SEARCH_RESTRICTED) > 4);
     assert_true(reach_of(SEARCH_WIDE) == reach_of(SEARCH_OF_ROW));
     add(SEARCH_WIDE, 1, 0.5f, 0.01f);
-    assert_true(reach_of(SEARCH_WIDE) < 0.5f);
+    assert_true(reach_of(SEARCH_WIDE) == reach_of(SEARCH_OF_ROW));
 }
 
 static void neighbors_that_take_no_reach_do_not_make_it_exact(void **state)
@@ -88,7 +88,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(the_reach_leaves_a_margin, begin),
-        cmocka_unit_test_setup(a_new_kind_has_at_least_the_reach_of_stored_vectors, begin),
+        cmocka_unit_test_setup(each_kind_has_at_least_the_reach_of_stored_vectors, begin),
         cmocka_unit_test_setup(neighbors_that_take_no_reach_do_not_make_it_exact, begin),
         cmocka_unit_test_setup(most_of_the_latest_searches_decide_what_is_costly, begin),
     };

@@ -4,6 +4,7 @@
 
 #include "cql/base/order.h"
 #include "storage/vectors/search.h"
+#include "storage/vectors/tuning.h"
 
 enum { ROWS = 8000, DIMENSION = 32, TOPICS = 40, SEARCHES = 100, ROUNDS_MAX = 50000 };
 enum { PAUSE_US = 1000 * 1000 * 1000 };
@@ -257,6 +258,23 @@ static void a_search_of_a_partition_skips_the_lists_without_its_rows(void **stat
     vector_node_free(&n);
 }
 
+/* The reach that suits one query, such as a probe's, is too small for most others. */
+static void a_query_that_is_repeated_does_not_lower_the_recall_of_others(void **state)
+{
+    (void)state;
+    begin("cosine", 0, 1);
+    struct prng random = n.random;
+    for (int i = 0; i < TUNING_SAMPLES; i++) {
+        n.random = random;
+        pass_time(&n, 10 * 1000 * 1000);
+        step_look(&n);
+        search(1, false);
+        settle();
+    }
+    check_recall(false);
+    vector_node_free(&n);
+}
+
 /* Its layout had 128 samples of ten list numbers and three counts, and then their number. */
 static void an_earlier_tuning_is_ignored_and_measured_again(void **state)
 {
@@ -386,6 +404,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_similarity_has_its_recall_and_scans_little),
         cmocka_unit_test(a_search_of_a_partition_skips_the_lists_without_its_rows),
+        cmocka_unit_test(a_query_that_is_repeated_does_not_lower_the_recall_of_others),
         cmocka_unit_test(an_earlier_tuning_is_ignored_and_measured_again),
         cmocka_unit_test(deletions_cause_a_refresh_also_in_the_pause_after_one),
         cmocka_unit_test(a_successor_is_tuned_while_searches_wait_to_be_measured),
