@@ -82,6 +82,31 @@ def test_an_outage(make_cluster, page, tmp_path):
     page.awaits('body:not(.stale) #status', '')
 
 
+def test_a_node_that_hangs(make_cluster, page):
+    """The page does not claim health until its question times out, which here it never does."""
+    cluster = make_cluster({'dc1': 1})
+    page.visit(cluster.nodes[0])
+    page.execute_script('AbortSignal.timeout = () => undefined; return refresh()')
+    cluster.pause()
+    eventually(lambda: page.texts('body.stale #status:not(.ok)') == ['waiting for an answer'])
+    cluster.resume()
+    eventually(lambda: page.texts('body:not(.stale) #status.ok'))
+
+
+def test_a_tab_that_was_hidden(make_cluster, page):
+    """Its figures are marked as old from the moment at which it is shown."""
+    page.visit(make_cluster({'dc1': 1}).nodes[0])
+    page.minimize_window()
+    eventually(lambda: page.execute_script(
+        'return document.hidden && performance.now() - last.at > 11000'), pause_s=0.3)
+    page.execute_script("""document.addEventListener('visibilitychange',
+        () => { window.atFirst = [document.body.className, $('status').textContent]; })""")
+    page.maximize_window()
+    assert eventually(lambda: page.execute_script('return window.atFirst')) == [
+        'stale', 'waiting for an answer']
+    eventually(lambda: page.texts('body:not(.stale) #status.ok'))
+
+
 def test_keyboard_phone_and_links(make_cluster, page):
     cluster, session = start(make_cluster, page, 2)
     size = '#tables button:last-of-type'

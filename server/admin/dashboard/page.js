@@ -6,6 +6,8 @@ const KINDS = ['read', 'range', 'write', 'batch', 'counter_write', 'cas_read', '
 const PERIOD_MS = 5000, WAIT_MS = 15000, ROWS_SHOWN = 10;
 // What an answer costs the node grows with its size: with very many tables or nodes the page asks less often.
 const BYTES_A_SECOND = 20000;
+// A refresh takes three seconds if another node hangs. One that takes much longer is late.
+const LATE_MS = 5000;
 const $ = id => document.getElementById(id);
 
 // --- The state
@@ -158,11 +160,15 @@ function showNode(o) {
     `${size(o.rss_bytes)} memory · ${size(o.level_bytes)} stored · ${size(o.disk_free_bytes)} free`);
 }
 
+const periodMs = () => Math.max(PERIOD_MS, failure ? 0 : last.bytes / BYTES_A_SECOND * 1000);
+
 function showStatus() {
-  const status = failure ? 'error' : last.o.health.status;
-  document.body.classList.toggle('stale', Boolean(failure));
+  const isLate = !last || performance.now() - last.at > periodMs() + LATE_MS;
+  const status = failure ? 'error' : isLate ? 'late' : last.o.health.status;
+  const text = { ok: 'healthy', warn: 'warning', error: 'error', late: 'waiting for an answer' };
+  document.body.classList.toggle('stale', Boolean(failure) || isLate);
   $('status').className = `badge ${status}`;
-  put('status', failure ? `no answer${last ? ` for ${duration((performance.now() - last.at) / 1000)}` : ''} (${failure})` : { ok: 'healthy', warn: 'warning', error: 'error' }[status]);
+  put('status', failure ? `no answer${last ? ` for ${duration((performance.now() - last.at) / 1000)}` : ''} (${failure})` : text[status]);
 }
 
 function showHealth(health) {
@@ -811,8 +817,14 @@ async function refresh() {
 
 // A hidden tab costs the node nothing.
 function poll() {
-  refresh().finally(() => setTimeout(() => document.hidden ? document.addEventListener('visibilitychange', poll, { once: true }) : poll(),
-    Math.max(PERIOD_MS, failure ? 0 : last.bytes / BYTES_A_SECOND * 1000)));
+  if (document.hidden && (last || failure))
+    return document.addEventListener('visibilitychange', poll, { once: true });
+  showStatus();
+  const watch = setInterval(() => failure || showStatus(), 1000);
+  refresh().finally(() => {
+    clearInterval(watch);
+    setTimeout(poll, periodMs());
+  });
 }
 
 poll();
