@@ -107,6 +107,34 @@ def test_a_tab_that_was_hidden(make_cluster, page):
     eventually(lambda: page.texts('body:not(.stale) #status.ok'))
 
 
+# Begins a refresh and holds its result back. release() lets it succeed, or fail with an error, and
+# returns the badge at that moment.
+HELD_BACK = """
+const real = askAll;
+let answers, settle;
+askAll = (...args) => {
+  answers = real(...args);
+  return new Promise((pass, fail) => { settle = e => e ? fail(new Error(e)) : pass(answers); });
+};
+const held = refresh();
+askAll = real;
+window.release = error => { settle(error); return held.then(() => $('status').textContent); };
+return answers.then(() => null);
+"""
+
+
+def test_answers_out_of_order(make_cluster, page):
+    cluster = make_cluster({'dc1': 1})
+    page.visit(cluster.nodes[0])
+    page.execute_script(HELD_BACK)
+    refresh(page)
+    assert page.execute_script("return release('timed out')") == 'healthy'
+    page.execute_script(HELD_BACK)
+    cluster.kill()
+    page.awaits('#status', 'no answer')
+    assert page.execute_script('return release()').startswith('no answer')
+
+
 def test_keyboard_phone_and_links(make_cluster, page):
     cluster, session = start(make_cluster, page, 2)
     size = '#tables button:last-of-type'

@@ -14,6 +14,7 @@ const $ = id => document.getElementById(id);
 
 let last = null; // the last answers, and what was worked out of them
 let failure = null; // why the last refresh got no answers
+let settled_at = 0; // when the refresh began that set those two
 const timeline = { rows: null, missing: [], error: null, next_at: 0 }; // rows is null until the first answer
 const choices = {}; // what the buttons have set
 let pointed = null; // where the pointer is in a chart: { title, at_s }
@@ -789,11 +790,9 @@ async function ask(command) {
   return answer.text();
 }
 
-async function askAll() {
-  const asked_at = performance.now();
+async function askAll(asked_at) {
   const texts = [await ask('maintenance?run_on=all'), await ask('overview'), await ask('activity'), await ask('availability'), await ask('backupstatus')];
   const [reports, o, activity, availability, backups] = texts.map(t => JSON.parse(t));
-  if (last?.asked_at > asked_at) return last; // a later refresh has overtaken this one
   const cluster = { keyspaces: {}, tasks: {}, nodes: [], missing: [], ...reports };
   const at = performance.now(), seconds = last && (at - last.at) / 1000;
   const tables = o.tables.map(([keyspace, name, reads, writes, bytes]) => ({ key: `${keyspace}.${name}`, reads, writes, bytes }));
@@ -802,12 +801,10 @@ async function askAll() {
 }
 
 async function refresh() {
-  const isFirst = !last;
-  try {
-    [last, failure] = [await askAll(), null];
-  } catch (e) {
-    failure = e.message;
-  }
+  const isFirst = !last, asked_at = performance.now();
+  const result = await askAll(asked_at).then(answers => [answers, null], e => [last, e.message]);
+  if (asked_at < settled_at) return; // a later refresh has overtaken this one
+  [last, failure, settled_at] = [...result, asked_at];
   show();
   if (failure) return;
   const position = isFirst && goToSection();
