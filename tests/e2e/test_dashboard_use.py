@@ -176,6 +176,20 @@ def test_keyboard_phone_and_links(make_cluster, page):
     assert is_in_view(page, '#traffic-section h2')
 
 
+def test_a_keyspace_with_many_tables(make_cluster, page):
+    _, session = start(make_cluster, page, 2)
+    for i in range(11):
+        session.execute(TABLE.format(f'ks.t{i}'))
+    session.execute(TABLE.format('ks.urgent') + ' WITH gc_grace_seconds = 60')
+    page.awaits('[data-keyspace=ks]', '13 tables')
+    page.click('[data-keyspace=ks] button')
+    rows = '#repair tr[data-table] td:first-child'
+    assert len(page.texts(rows)) == 10
+    page.awaits('#repair tr.head + tr', 'ks.urgent')
+    page.click('#repair .heat button')
+    assert len(page.texts(rows)) == 13
+
+
 def fall_behind(cluster, session):
     """The second node, which is down, misses 2,000 rows. Their repair takes some seconds."""
     insert, draw = session.prepare('INSERT INTO ks.things (k, v) VALUES (?, ?)'), random.Random(1)

@@ -575,14 +575,19 @@ function repairCard(k, nodes, now) {
     k.tables.length ? commandButton('Repair this node', 'repair', { keyspace, options: { incremental: true } }, answer => manualRepair(keyspace, answer)) : '')));
 }
 
-function heatTable(tables, now) {
+// The tables that need repair most come first. Hundreds of rows would take seconds to draw.
+function heatTable({ name, tables: all }, now) {
+  const urgency = t => t.gc_grace_s && (now - (t.oldest_s ?? t.born_s)) / t.gc_grace_s;
+  const [tables, more] = fold(`heat of ${name}`, all.sort((a, b) => urgency(b) - urgency(a)));
   const rows = tables.map(t => make('tr', { 'data-table': `${t.keyspace}.${t.table}`, 'data-key': `${t.keyspace}.${t.table}` }, make('td', {}, labelled(`${t.keyspace}.${t.table}`)),
     make('td', { class: 'number' }, duration(t.gc_grace_s)), ...t.bins.map((b, i) => {
       const [style, text] = b === false ? ['none', 'not replicated on this node'] : heatOf(now - (b ?? t.born_s), t.gc_grace_s, b !== null);
       return make('td', { class: `cell ${style}` }, make('div', { title: labelled(`${t.keyspace}.${t.table}, part ${i + 1} of ${t.bins.length}: ${text}`) }));
     }), make('td', { 'data-label': 'oldest' }, t.oldest_s === null ? 'never' : `${duration(now - t.oldest_s)} ago`)));
-  return make('div', { class: 'heat' }, make('table', {}, make('tr', { class: 'head' }, make('th', {}, 'table'), make('th', { class: 'number' }, 'gc_grace'),
-    make('th', { colspan: tables[0].bins.length }, "this node's token ranges, from −2⁶³ to 2⁶³"), make('th', {}, 'oldest')), ...rows));
+  return make('div', { class: 'heat', 'data-key': name }, make('table', {},
+    make('tr', { class: 'head' }, make('th', {}, 'table'), make('th', { class: 'number' }, 'gc_grace'),
+    make('th', { colspan: tables[0].bins.length }, "this node's token ranges, from −2⁶³ to 2⁶³"), make('th', {}, 'oldest')), ...rows),
+  toolbar(more));
 }
 
 // Users' keyspaces come first, and among them those that have failed or need repair most.
@@ -609,10 +614,12 @@ function missingNote({ missing, error }, id = 'missing') {
 }
 
 function showRepair(o, cluster, operations) {
-  const [keyspaces, more] = fold('repair', repairedKeyspaces(o, cluster, operations), 6), opened = keyspaces.filter(k => choices[`tables of ${k.name}`]).flatMap(k => k.tables);
+  const [keyspaces, more] = fold('repair', repairedKeyspaces(o, cluster, operations), 6);
+  const opened = keyspaces.filter(k => choices[`tables of ${k.name}`]);
   $('operator').hidden = keyspaces.length === 0;
   if (keyspaces.length === 0) return put('repair', missingNote(cluster) || note('No table has more than one replica.'));
-  put('repair', scheduleNote(cluster.nodes), missingNote(cluster), make('div', { class: 'cards' }, ...keyspaces.map(k => repairCard(k, cluster.nodes, o.now_s))), toolbar(more), opened.length ? heatTable(opened, o.now_s) : '',
+  put('repair', scheduleNote(cluster.nodes), missingNote(cluster), make('div', { class: 'cards' }, ...keyspaces.map(k => repairCard(k, cluster.nodes, o.now_s))), toolbar(more),
+    ...opened.filter(k => k.tables.length).map(k => heatTable(k, o.now_s)),
     make('div', { class: 'key heat' }, ...HEAT_KEY.map(([style, text]) => make('span', {}, make('span', { class: `cell ${style}` }, make('div')), text))));
 }
 
