@@ -93,6 +93,16 @@ def test_a_node_that_hangs(make_cluster, page):
     eventually(lambda: page.texts('body:not(.stale) #status.ok'))
 
 
+def test_a_node_without_gossip(make_cluster, page):
+    node, = make_cluster({'dc1': 1}).nodes
+    page.visit(node)
+    nodetool(node, 'disablegossip')
+    page.awaits('#members tr.down', node)
+    assert page.texts('#status') == ['warning'] and 'enablegossip' in page.texts('#items')[0]
+    nodetool(node, 'enablegossip')
+    page.awaits('#status', 'healthy')
+
+
 def test_a_tab_that_was_hidden(make_cluster, page):
     """Its figures are marked as old from the moment at which it is shown."""
     page.visit(make_cluster({'dc1': 1}).nodes[0])

@@ -719,6 +719,10 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
         note(&j, HEALTH_WARN, ITEM_no_clients,
              json_string("this node is not accepting client connections"),
              "Run nodetool enablebinary to accept them again. A drained node must be restarted");
+    else if (!gossip_is_enabled(control_gossip(a->control)))
+        note(&j, HEALTH_WARN, ITEM_node_unreachable,
+             json_string("gossip is disabled on this node, so other nodes count it as down"),
+             "Run nodetool enablegossip");
     judge_admission(&j);
     judge_other_cluster(&j);
     judge_disk(&j);
