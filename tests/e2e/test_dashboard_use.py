@@ -60,6 +60,7 @@ def test_an_outage(make_cluster, page, tmp_path):
     page.awaits('#events tr.warn', 'LOCAL_QUORUM in datacenter dc1 is lost for keyspace ks')
     assert {'ONE', 'QUORUM fails'} <= set(page.texts('#replication .level'))
     page.awaits('#hints', 'No hints are pending on the nodes that report')
+    page.awaits('#running', 'No operations are running on the nodes that report')
     page.check_layout(tmp_path / 'outage')
     page.execute_script('getSelection().selectAllChildren(document.querySelector(arguments[0]))',
                         f'tr[data-node="{third}"] .clipped')

@@ -486,8 +486,10 @@ function progressOf(x) {
   return [make('progress', { value: x.fraction }), `${percent(100 * x.fraction)}${x.left_s ? `, about ${duration(x.left_s)} left` : ''}; ${x.text}`];
 }
 
-function showRunning(operations) {
-  showList('running', [['operation', x => labelled(x.name)], ['progress', progressOf]], operations, 'No operations are running.');
+function showRunning(operations, { missing, error }) {
+  const none = error ? `Not known: ${error}.`
+    : `No operations are running${missing.length ? ' on the nodes that report' : ''}.`;
+  showList('running', [['operation', x => labelled(x.name)], ['progress', progressOf]], operations, none);
 }
 
 // --- Backups
@@ -779,7 +781,7 @@ function showAnswers() {
   showTables(tables);
   showSlow(activity.shards);
   showClients(clients, sum(activity.shards.map(s => s.other_connections)));
-  showRunning(operations);
+  showRunning(operations, cluster);
   showReplication(o.members, availability);
   showEvents();
   showRoundTrips(cluster.nodes);
