@@ -188,15 +188,16 @@ def test_keyboard_phone_and_links(make_cluster, page):
 
 
 def test_a_keyspace_with_many_tables(make_cluster, page):
-    _, session = start(make_cluster, page, 2)
+    cluster, session = start(make_cluster, page, 2)
     for i in range(11):
         session.execute(TABLE.format(f'ks.t{i}'))
-    session.execute(TABLE.format('ks.urgent') + ' WITH gc_grace_seconds = 60')
+    nodetool(cluster.nodes[0], 'repair', 'ks')
+    session.execute(TABLE.format('ks.unrepaired'))
     page.awaits('[data-keyspace=ks]', '13 tables')
     page.click('[data-keyspace=ks] button')
     rows = '#repair tr[data-table] td:first-child'
     assert len(page.texts(rows)) == 10
-    page.awaits('#repair tr.head + tr', 'ks.urgent')
+    page.awaits('#repair tr.head + tr', 'ks.unrepaired')
     page.click('#repair .heat button')
     assert len(page.texts(rows)) == 13
 

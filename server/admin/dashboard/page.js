@@ -579,7 +579,8 @@ function repairCard(k, nodes, now) {
 
 // The tables that need repair most come first. Hundreds of rows would take seconds to draw.
 function heatTable({ name, tables: all }, now) {
-  const urgency = t => t.gc_grace_s && (now - (t.oldest_s ?? t.born_s)) / t.gc_grace_s;
+  const urgency = t => Math.max(t.oldest_s === null ? 0.749 : 0, // as in route_maintenance.c
+    t.gc_grace_s && (now - (t.oldest_s ?? t.born_s)) / t.gc_grace_s);
   const [tables, more] = fold(`heat of ${name}`, all.sort((a, b) => urgency(b) - urgency(a)));
   const rows = tables.map(t => make('tr', { 'data-table': `${t.keyspace}.${t.table}`, 'data-key': `${t.keyspace}.${t.table}` }, make('td', {}, labelled(`${t.keyspace}.${t.table}`)),
     make('td', { class: 'number' }, duration(t.gc_grace_s)), ...t.bins.map((b, i) => {
