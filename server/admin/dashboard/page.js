@@ -169,7 +169,8 @@ function showStatus() {
   const text = { ok: 'healthy', warn: 'warning', error: 'error', late: 'waiting for an answer' };
   document.body.classList.toggle('stale', Boolean(failure) || isLate);
   $('status').className = `badge ${status}`;
-  put('status', failure ? `no answer${last ? ` for ${duration((performance.now() - last.at) / 1000)}` : ''} (${failure})` : text[status]);
+  const since = last ? ` for ${duration((performance.now() - last.at) / 1000)}` : '';
+  put('status', failure ? `no answer${since} (${failure})` : text[status]);
 }
 
 function showHealth(health) {
@@ -489,7 +490,8 @@ function progressOf(x) {
 function showRunning(operations, { missing, error }) {
   const none = error ? `Not known: ${error}.`
     : `No operations are running${missing.length ? ' on the nodes that report' : ''}.`;
-  showList('running', [['operation', x => labelled(x.name)], ['progress', progressOf]], operations, none);
+  showList('running', [['operation', x => labelled(x.name)], ['progress', progressOf]],
+    operations, none);
 }
 
 // --- Backups
@@ -588,9 +590,10 @@ function heatTable({ name, tables: all }, now) {
       return make('td', { class: `cell ${style}` }, make('div', { title: labelled(`${t.keyspace}.${t.table}, part ${i + 1} of ${t.bins.length}: ${text}`) }));
     }), make('td', { 'data-label': 'oldest' }, t.oldest_s === null ? 'never' : `${duration(now - t.oldest_s)} ago`)));
   return make('div', { class: 'heat', 'data-key': name }, make('table', {},
-    make('tr', { class: 'head' }, make('th', {}, 'table'), make('th', { class: 'number' }, 'gc_grace'),
-    make('th', { colspan: tables[0].bins.length }, "this node's token ranges, from −2⁶³ to 2⁶³"), make('th', {}, 'oldest')), ...rows),
-  toolbar(more));
+    make('tr', { class: 'head' }, make('th', {}, 'table'),
+      make('th', { class: 'number' }, 'gc_grace'),
+      make('th', { colspan: tables[0].bins.length }, "this node's token ranges, from −2⁶³ to 2⁶³"),
+      make('th', {}, 'oldest')), ...rows), toolbar(more));
 }
 
 // Users' keyspaces come first, and among them those that have failed or need repair most.
@@ -621,8 +624,9 @@ function showRepair(o, cluster, operations) {
   const opened = keyspaces.filter(k => choices[`tables of ${k.name}`]);
   $('operator').hidden = keyspaces.length === 0;
   if (keyspaces.length === 0) return put('repair', missingNote(cluster) || note('No table has more than one replica.'));
-  put('repair', scheduleNote(cluster.nodes), missingNote(cluster), make('div', { class: 'cards' }, ...keyspaces.map(k => repairCard(k, cluster.nodes, o.now_s))), toolbar(more),
-    ...opened.filter(k => k.tables.length).map(k => heatTable(k, o.now_s)),
+  put('repair', scheduleNote(cluster.nodes), missingNote(cluster),
+    make('div', { class: 'cards' }, ...keyspaces.map(k => repairCard(k, cluster.nodes, o.now_s))),
+    toolbar(more), ...opened.filter(k => k.tables.length).map(k => heatTable(k, o.now_s)),
     make('div', { class: 'key heat' }, ...HEAT_KEY.map(([style, text]) => make('span', {}, make('span', { class: `cell ${style}` }, make('div')), text))));
 }
 
