@@ -60,6 +60,7 @@ def test_an_outage(make_cluster, page, tmp_path):
     page.awaits('#events tr.warn', 'LOCAL_QUORUM in datacenter dc1 is lost for keyspace ks')
     assert {'ONE', 'QUORUM fails'} <= set(page.texts('#replication .level'))
     page.awaits('#hints', 'No hints are pending on the nodes that report')
+    page.awaits('#running', 'No operations are running on the nodes that report')
     page.check_layout(tmp_path / 'outage')
     page.execute_script('getSelection().selectAllChildren(document.querySelector(arguments[0]))',
                         f'tr[data-node="{third}"] .clipped')
@@ -80,6 +81,69 @@ def test_an_outage(make_cluster, page, tmp_path):
     assert page.texts('body.stale #status.error')[0].startswith('no answer')
     cluster.start(node)
     page.awaits('body:not(.stale) #status', '')
+
+
+def test_a_node_that_hangs(make_cluster, page):
+    """The page does not claim health until its question times out, which here it never does."""
+    cluster = make_cluster({'dc1': 1})
+    page.visit(cluster.nodes[0])
+    page.execute_script('AbortSignal.timeout = () => undefined; return refresh()')
+    cluster.pause()
+    eventually(lambda: page.texts('body.stale #status:not(.ok)') == ['waiting for an answer'])
+    cluster.resume()
+    eventually(lambda: page.texts('body:not(.stale) #status.ok'))
+
+
+def test_a_node_without_gossip(make_cluster, page):
+    node, = make_cluster({'dc1': 1}).nodes
+    page.visit(node)
+    nodetool(node, 'disablegossip')
+    page.awaits('#members tr.down', node)
+    assert page.texts('#status') == ['warning'] and 'enablegossip' in page.texts('#items')[0]
+    nodetool(node, 'enablegossip')
+    page.awaits('#status', 'healthy')
+
+
+def test_a_tab_that_was_hidden(make_cluster, page):
+    """Its figures are marked as old from the moment at which it is shown."""
+    page.visit(make_cluster({'dc1': 1}).nodes[0])
+    page.minimize_window()
+    eventually(lambda: page.execute_script(
+        'return document.hidden && performance.now() - last.at > 11000'), pause_s=0.3)
+    page.execute_script("""document.addEventListener('visibilitychange',
+        () => { window.atFirst = [document.body.className, $('status').textContent]; })""")
+    page.maximize_window()
+    assert eventually(lambda: page.execute_script('return window.atFirst')) == [
+        'stale', 'waiting for an answer']
+    eventually(lambda: page.texts('body:not(.stale) #status.ok'))
+
+
+# Begins a refresh and holds its result back. release() lets it succeed, or fail with an error, and
+# returns the badge at that moment.
+HELD_BACK = """
+const real = askAll;
+let answers, settle;
+askAll = (...args) => {
+  answers = real(...args);
+  return new Promise((pass, fail) => { settle = e => e ? fail(new Error(e)) : pass(answers); });
+};
+const held = refresh();
+askAll = real;
+window.release = error => { settle(error); return held.then(() => $('status').textContent); };
+return answers.then(() => null);
+"""
+
+
+def test_answers_out_of_order(make_cluster, page):
+    cluster = make_cluster({'dc1': 1})
+    page.visit(cluster.nodes[0])
+    page.execute_script(HELD_BACK)
+    refresh(page)
+    assert page.execute_script("return release('timed out')") == 'healthy'
+    page.execute_script(HELD_BACK)
+    cluster.kill()
+    page.awaits('#status', 'no answer')
+    assert page.execute_script('return release()').startswith('no answer')
 
 
 def test_keyboard_phone_and_links(make_cluster, page):
@@ -121,6 +185,21 @@ def test_keyboard_phone_and_links(make_cluster, page):
     page.refresh()
     eventually(is_at_section)
     assert is_in_view(page, '#traffic-section h2')
+
+
+def test_a_keyspace_with_many_tables(make_cluster, page):
+    cluster, session = start(make_cluster, page, 2)
+    for i in range(11):
+        session.execute(TABLE.format(f'ks.t{i}'))
+    nodetool(cluster.nodes[0], 'repair', 'ks')
+    session.execute(TABLE.format('ks.unrepaired'))
+    page.awaits('[data-keyspace=ks]', '13 tables')
+    page.click('[data-keyspace=ks] button')
+    rows = '#repair tr[data-table] td:first-child'
+    assert len(page.texts(rows)) == 10
+    page.awaits('#repair tr.head + tr', 'ks.unrepaired')
+    page.click('#repair .heat button')
+    assert len(page.texts(rows)) == 13
 
 
 def fall_behind(cluster, session):

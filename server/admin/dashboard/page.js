@@ -6,12 +6,15 @@ const KINDS = ['read', 'range', 'write', 'batch', 'counter_write', 'cas_read', '
 const PERIOD_MS = 5000, WAIT_MS = 15000, ROWS_SHOWN = 10;
 // What an answer costs the node grows with its size: with very many tables or nodes the page asks less often.
 const BYTES_A_SECOND = 20000;
+// A refresh takes three seconds if another node hangs. One that takes much longer is late.
+const LATE_MS = 5000;
 const $ = id => document.getElementById(id);
 
 // --- The state
 
 let last = null; // the last answers, and what was worked out of them
 let failure = null; // why the last refresh got no answers
+let settled_at = 0; // when the refresh began that set those two
 const timeline = { rows: null, missing: [], error: null, next_at: 0 }; // rows is null until the first answer
 const choices = {}; // what the buttons have set
 let pointed = null; // where the pointer is in a chart: { title, at_s }
@@ -158,11 +161,16 @@ function showNode(o) {
     `${size(o.rss_bytes)} memory · ${size(o.level_bytes)} stored · ${size(o.disk_free_bytes)} free`);
 }
 
+const periodMs = () => Math.max(PERIOD_MS, failure ? 0 : last.bytes / BYTES_A_SECOND * 1000);
+
 function showStatus() {
-  const status = failure ? 'error' : last.o.health.status;
-  document.body.classList.toggle('stale', Boolean(failure));
+  const isLate = !last || performance.now() - last.at > periodMs() + LATE_MS;
+  const status = failure ? 'error' : isLate ? 'late' : last.o.health.status;
+  const text = { ok: 'healthy', warn: 'warning', error: 'error', late: 'waiting for an answer' };
+  document.body.classList.toggle('stale', Boolean(failure) || isLate);
   $('status').className = `badge ${status}`;
-  put('status', failure ? `no answer${last ? ` for ${duration((performance.now() - last.at) / 1000)}` : ''} (${failure})` : { ok: 'healthy', warn: 'warning', error: 'error' }[status]);
+  const since = last ? ` for ${duration((performance.now() - last.at) / 1000)}` : '';
+  put('status', failure ? `no answer${since} (${failure})` : text[status]);
 }
 
 function showHealth(health) {
@@ -479,8 +487,11 @@ function progressOf(x) {
   return [make('progress', { value: x.fraction }), `${percent(100 * x.fraction)}${x.left_s ? `, about ${duration(x.left_s)} left` : ''}; ${x.text}`];
 }
 
-function showRunning(operations) {
-  showList('running', [['operation', x => labelled(x.name)], ['progress', progressOf]], operations, 'No operations are running.');
+function showRunning(operations, { missing, error }) {
+  const none = error ? `Not known: ${error}.`
+    : `No operations are running${missing.length ? ' on the nodes that report' : ''}.`;
+  showList('running', [['operation', x => labelled(x.name)], ['progress', progressOf]],
+    operations, none);
 }
 
 // --- Backups
@@ -568,14 +579,21 @@ function repairCard(k, nodes, now) {
     k.tables.length ? commandButton('Repair this node', 'repair', { keyspace, options: { incremental: true } }, answer => manualRepair(keyspace, answer)) : '')));
 }
 
-function heatTable(tables, now) {
+// The tables that need repair most come first. Hundreds of rows would take seconds to draw.
+function heatTable({ name, tables: all }, now) {
+  const urgency = t => Math.max(t.oldest_s === null ? 0.749 : 0, // as in route_maintenance.c
+    t.gc_grace_s && (now - (t.oldest_s ?? t.born_s)) / t.gc_grace_s);
+  const [tables, more] = fold(`heat of ${name}`, all.sort((a, b) => urgency(b) - urgency(a)));
   const rows = tables.map(t => make('tr', { 'data-table': `${t.keyspace}.${t.table}`, 'data-key': `${t.keyspace}.${t.table}` }, make('td', {}, labelled(`${t.keyspace}.${t.table}`)),
     make('td', { class: 'number' }, duration(t.gc_grace_s)), ...t.bins.map((b, i) => {
       const [style, text] = b === false ? ['none', 'not replicated on this node'] : heatOf(now - (b ?? t.born_s), t.gc_grace_s, b !== null);
       return make('td', { class: `cell ${style}` }, make('div', { title: labelled(`${t.keyspace}.${t.table}, part ${i + 1} of ${t.bins.length}: ${text}`) }));
     }), make('td', { 'data-label': 'oldest' }, t.oldest_s === null ? 'never' : `${duration(now - t.oldest_s)} ago`)));
-  return make('div', { class: 'heat' }, make('table', {}, make('tr', { class: 'head' }, make('th', {}, 'table'), make('th', { class: 'number' }, 'gc_grace'),
-    make('th', { colspan: tables[0].bins.length }, "this node's token ranges, from −2⁶³ to 2⁶³"), make('th', {}, 'oldest')), ...rows));
+  return make('div', { class: 'heat', 'data-key': name }, make('table', {},
+    make('tr', { class: 'head' }, make('th', {}, 'table'),
+      make('th', { class: 'number' }, 'gc_grace'),
+      make('th', { colspan: tables[0].bins.length }, "this node's token ranges, from −2⁶³ to 2⁶³"),
+      make('th', {}, 'oldest')), ...rows), toolbar(more));
 }
 
 // Users' keyspaces come first, and among them those that have failed or need repair most.
@@ -602,10 +620,13 @@ function missingNote({ missing, error }, id = 'missing') {
 }
 
 function showRepair(o, cluster, operations) {
-  const [keyspaces, more] = fold('repair', repairedKeyspaces(o, cluster, operations), 6), opened = keyspaces.filter(k => choices[`tables of ${k.name}`]).flatMap(k => k.tables);
+  const [keyspaces, more] = fold('repair', repairedKeyspaces(o, cluster, operations), 6);
+  const opened = keyspaces.filter(k => choices[`tables of ${k.name}`]);
   $('operator').hidden = keyspaces.length === 0;
   if (keyspaces.length === 0) return put('repair', missingNote(cluster) || note('No table has more than one replica.'));
-  put('repair', scheduleNote(cluster.nodes), missingNote(cluster), make('div', { class: 'cards' }, ...keyspaces.map(k => repairCard(k, cluster.nodes, o.now_s))), toolbar(more), opened.length ? heatTable(opened, o.now_s) : '',
+  put('repair', scheduleNote(cluster.nodes), missingNote(cluster),
+    make('div', { class: 'cards' }, ...keyspaces.map(k => repairCard(k, cluster.nodes, o.now_s))),
+    toolbar(more), ...opened.filter(k => k.tables.length).map(k => heatTable(k, o.now_s)),
     make('div', { class: 'key heat' }, ...HEAT_KEY.map(([style, text]) => make('span', {}, make('span', { class: `cell ${style}` }, make('div')), text))));
 }
 
@@ -765,7 +786,7 @@ function showAnswers() {
   showTables(tables);
   showSlow(activity.shards);
   showClients(clients, sum(activity.shards.map(s => s.other_connections)));
-  showRunning(operations);
+  showRunning(operations, cluster);
   showReplication(o.members, availability);
   showEvents();
   showRoundTrips(cluster.nodes);
@@ -783,11 +804,9 @@ async function ask(command) {
   return answer.text();
 }
 
-async function askAll() {
-  const asked_at = performance.now();
+async function askAll(asked_at) {
   const texts = [await ask('maintenance?run_on=all'), await ask('overview'), await ask('activity'), await ask('availability'), await ask('backupstatus')];
   const [reports, o, activity, availability, backups] = texts.map(t => JSON.parse(t));
-  if (last?.asked_at > asked_at) return last; // a later refresh has overtaken this one
   const cluster = { keyspaces: {}, tasks: {}, nodes: [], missing: [], ...reports };
   const at = performance.now(), seconds = last && (at - last.at) / 1000;
   const tables = o.tables.map(([keyspace, name, reads, writes, bytes]) => ({ key: `${keyspace}.${name}`, reads, writes, bytes }));
@@ -796,12 +815,10 @@ async function askAll() {
 }
 
 async function refresh() {
-  const isFirst = !last;
-  try {
-    [last, failure] = [await askAll(), null];
-  } catch (e) {
-    failure = e.message;
-  }
+  const isFirst = !last, asked_at = performance.now();
+  const result = await askAll(asked_at).then(answers => [answers, null], e => [last, e.message]);
+  if (asked_at < settled_at) return; // a later refresh has overtaken this one
+  [last, failure, settled_at] = [...result, asked_at];
   show();
   if (failure) return;
   const position = isFirst && goToSection();
@@ -811,8 +828,14 @@ async function refresh() {
 
 // A hidden tab costs the node nothing.
 function poll() {
-  refresh().finally(() => setTimeout(() => document.hidden ? document.addEventListener('visibilitychange', poll, { once: true }) : poll(),
-    Math.max(PERIOD_MS, failure ? 0 : last.bytes / BYTES_A_SECOND * 1000)));
+  if (document.hidden && (last || failure))
+    return document.addEventListener('visibilitychange', poll, { once: true });
+  showStatus();
+  const watch = setInterval(() => failure || showStatus(), 1000);
+  refresh().finally(() => {
+    clearInterval(watch);
+    setTimeout(poll, periodMs());
+  });
 }
 
 poll();
