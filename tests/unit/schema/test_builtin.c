@@ -21,7 +21,7 @@ static void test_every_builtin_table_is_there(void **state)
                     {"system_distributed", 6, false},
                     {"system_schema", 13, false},
                     {"system_traces", 2, false},
-                    {"system_views", 48, true},
+                    {"system_views", 49, true},
                     {"system_virtual_schema", 3, true}};
     struct schema *s = schema_initial();
     const struct keyspace *ks;
@@ -187,7 +187,7 @@ static void test_rows_of_the_schema_tables(void **state)
                     {"system_schema", "aggregates", 0},
                     {"system_schema", "column_masks", 0},
                     {"system_virtual_schema", "keyspaces", 2},
-                    {"system_virtual_schema", "tables", 51}};
+                    {"system_virtual_schema", "tables", 52}};
     struct schema *s = schema_initial();
     for (size_t i = 0; i < sizeof expected / sizeof *expected; i++) {
         struct counted c = count_rows(s, expected[i].keyspace, expected[i].table, BYTES_NULL);
