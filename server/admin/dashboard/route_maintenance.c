@@ -116,13 +116,11 @@ static void take_tasks(struct admin_request *r)
     admin_answer(r, json_incref(kept(r)));
 }
 
-static void take_schedule(struct admin_request *r)
+static void add_schedule(struct admin_request *r, json_t *status)
 {
     static const char *const copied[] = {"enabled", "paused", "in_window", "running", "overdue"};
-    json_t *status = r->answers[0].result, *id = json_object_get(own_node(r), "host_id"), *outlook;
+    json_t *id = json_object_get(own_node(r), "host_id"), *outlook;
     const char *name;
-    if (admin_refuse_failed(r))
-        return;
     for (size_t i = 0; i < sizeof copied / sizeof *copied; i++)
         json_object_set(own_node(r), copied[i], json_object_get(status, copied[i]));
     json_object_foreach(json_object_get(status, "outlook"), name, outlook)
@@ -131,7 +129,6 @@ static void take_schedule(struct admin_request *r)
         json_object_set(json_object_get(outlook, "failed"), "host_id", id);
         json_object_update(own_keyspace(r, name), outlook);
     }
-    admin_ask_shards(r, ADMIN_UPKEEP, NULL, take_tasks);
 }
 
 static void add_manual(struct admin_request *r, const json_t *repair)
@@ -158,7 +155,16 @@ static void take_repairs(struct admin_request *r)
                  json_is_false(json_object_get(repair, "preview")))
             add_manual(r, repair);
     }
-    admin_ask_shard(r, 0, ADMIN_AUTO_STATUS, json_pack("{s:b}", "outlook", true), take_schedule);
+    add_schedule(r, r->answers[1].result);
+    admin_ask_shards(r, ADMIN_UPKEEP, NULL, take_tasks);
+}
+
+/* Both questions go to shard 0, so they share a round. */
+static void ask_repairs(struct admin_request *r)
+{
+    static const uint16_t shards[] = {0, 0};
+    admin_ask(r, shards, 2, ADMIN_REPAIR_LIST, json_pack("{s:b}", "outlook", true), take_repairs);
+    r->answers[1].call = ADMIN_AUTO_STATUS;
 }
 
 static void add_table(json_t *keyspace, const json_t *ages, int64_t now_s)
@@ -224,7 +230,7 @@ static void take_ages(struct admin_request *r)
          json_pack("{s:o,s:[{s:o,s:o,s:o,s:o,s:o}]}", "keyspaces", keyspaces, "nodes", "host_id",
                    json_of_uuid(&n->host_id), "address", json_of_ip(n->internode), "dc",
                    json_of(n->data_center), "round_trips", round_trips(r), "hints", hints_json(s)));
-    admin_ask_shard(r, 0, ADMIN_REPAIR_LIST, NULL, take_repairs);
+    ask_repairs(r);
 }
 
 /* The answer is an object with these members. An empty one may be missing.
