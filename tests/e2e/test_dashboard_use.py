@@ -94,6 +94,13 @@ def test_a_node_that_hangs(make_cluster, page):
     eventually(lambda: page.texts('body:not(.stale) #status.ok'))
 
 
+def test_following_the_repair_of_a_dropped_keyspace(make_cluster, page):
+    """Its name is that of a property which all objects of JavaScript have."""
+    page.visit(make_cluster({'dc1': 1}).nodes[0])
+    assert 'has ended' in page.execute_script(
+        "return forcedRepair('constructor', { units: 1 }).follow(last).text")
+
+
 def test_a_node_without_gossip(make_cluster, page):
     node, = make_cluster({'dc1': 1}).nodes
     page.visit(node)

@@ -808,6 +808,7 @@ async function askAll(asked_at) {
   const texts = [await ask('maintenance?run_on=all'), await ask('overview'), await ask('activity'), await ask('availability'), await ask('backupstatus')];
   const [reports, o, activity, availability, backups] = texts.map(t => JSON.parse(t));
   const cluster = { keyspaces: {}, tasks: {}, nodes: [], missing: [], ...reports };
+  Object.setPrototypeOf(cluster.keyspaces, null); // a keyspace may be named "constructor"
   const at = performance.now(), seconds = last && (at - last.at) / 1000;
   const tables = o.tables.map(([keyspace, name, reads, writes, bytes]) => ({ key: `${keyspace}.${name}`, reads, writes, bytes }));
   return { o, activity, availability, backups, cluster, asked_at, at, bytes: sum(texts.map(t => t.length)), operations: operationsOf(o, activity, cluster, backups),
