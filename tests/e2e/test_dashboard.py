@@ -415,8 +415,8 @@ def test_the_repair_console(make_cluster, page):
 @pytest.mark.long
 @pytest.mark.timeout(600)
 def test_the_progress_of_a_join(make_cluster, page):
-    """The rows compress well, so that the streamed bytes are far more than the stored ones."""
-    cluster = make_cluster({'dc1': 2}, 'stream_throughput_outbound=1MiB/s', 'shards=2',
+    """The rows compress to about 15 MiB, so the join takes a minute."""
+    cluster = make_cluster({'dc1': 2}, 'stream_throughput_outbound=256KiB/s', 'shards=2',
                            'memtable_heap_space=8MiB', start=False)
     first, late = cluster.nodes
     cluster.start(first)
