@@ -551,13 +551,13 @@ void leftovers_tick(struct leftovers *l)
     const struct execute_host *h = &l->shard->host;
     if (h->schema->marks & SCHEMA_HAS_ROUNDS)
         begin_walk_if_wanted(l);
-    if (l->coverage == NOTES_COMPLETE && !l->shard->draining &&
+    if (l->coverage == NOTES_COMPLETE && !l->shard->is_drained &&
         leftover_rows_write(&l->rows, bytes_str(""), &(uint64_t){0}) == OK)
         l->coverage = NOTES_MARKED;
     if (h->now.mono.us < l->due.us)
         return;
     l->due = MONO_NEVER;
-    if (l->shard->draining || l->shard->is_drained)
+    if (l->shard->is_drained)
         return;
     look_at_notes(l);
     leftover_rows_delete_spare(&l->rows); /* the walk would take them for notes */

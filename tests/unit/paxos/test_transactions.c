@@ -294,6 +294,28 @@ static void what_is_left_is_found_after_a_start(void **state)
     assert_rows(7, 7);
 }
 
+// The flush of a drain is the last one, so a later write would be only in the log. The shards are
+// drained after each step of the first search for leftovers, whose end is recorded in a row.
+static void a_drained_shard_writes_nothing(void **state)
+{
+    for (int steps = 0; steps < 40; steps++) {
+        uint64_t written = 0;
+        end(state);
+        begin(state);
+        for (int i = 0; i < steps; i++)
+            world_advance(&w, 10 * STEP_US);
+        for (struct shard *s = w.shards; s < w.shards + w.node.topology.shards; s++) {
+            shard_drain_jobs(s);
+            shard_drain_parts(s);
+            written += store_last_seq(s->store);
+        }
+        pass(SECOND_US);
+        for (struct shard *s = w.shards; s < w.shards + w.node.topology.shards; s++)
+            written -= store_last_seq(s->store);
+        assert_int_equal(written, 0);
+    }
+}
+
 static void witnesses_of_a_dead_leader_go(void **state)
 {
     (void)state;
@@ -514,6 +536,7 @@ int main(void)
         TEST(half_of_one_is_made_whole),
         TEST(who_has_missed_the_commit_is_not_forgotten),
         TEST(what_is_left_is_found_after_a_start),
+        TEST(a_drained_shard_writes_nothing),
         TEST(witnesses_of_a_dead_leader_go),
         TEST(a_late_commit_brings_no_witness_back),
         TEST(a_purge_uncovers_no_witness),
