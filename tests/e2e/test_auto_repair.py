@@ -147,7 +147,8 @@ def test_what_is_due_is_repaired_unasked(cluster):
     assert not overlapping(sessions[:-1])
     whole = [r for r in sessions if r.status == 'SUCCESS']
     assert all(set(r.participants_v2) == {f'{n}:7000' for n in cluster.nodes} for r in whole)
-    assert all((b.started_at - a.started_at).total_seconds() >= 6 for a, b in zip(whole, whole[1:]))
+    gaps = [(b.started_at - a.started_at).total_seconds() for a, b in zip(whole, whole[1:])]
+    assert min(gaps) >= 6, (gaps, [r.coordinator for r in whole])
     for node, unit in cluster.units('ks.due').items():
         assert unit['repaired_at'] and unit['unrepaired_s'] < 20 and not unit['overdue'], (
             node, unit)
