@@ -6,7 +6,6 @@
 figures.md has the figures."""
 
 import pathlib
-import shutil
 import statistics
 import sys
 
@@ -63,8 +62,7 @@ def work(c: Course) -> None:
         "{'class': 'SimpleStrategy', 'replication_factor': 2}"
     )
     with c.step("join, on both nodes", rows) as join:
-        other = c.add_node(*course.PATIENT, f"seeds={node.address}")
-        shutil.copy(node.directory / "internode.key", other.directory)
+        other = c.add_peer(node, *course.PATIENT)
         other.start()
         other.nodetool("flush")
     print(

@@ -253,6 +253,12 @@ class Course:
         self.nodes.append(Node(self, len(self.nodes) + 1, list(settings)))
         return self.nodes[-1]
 
+    def add_peer(self, seed: Node, *settings: str) -> Node:
+        """Adds a node that joins the seed's cluster when it is started."""
+        node = self.add_node(*settings, f"seeds={seed.address}")
+        shutil.copy(seed.directory / "internode.key", node.directory)
+        return node
+
     def remove_nodes(self) -> None:
         for node in self.nodes:
             node.kill()

@@ -8,7 +8,6 @@ be on the node that joined."""
 
 import pathlib
 import re
-import shutil
 import sys
 
 sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])
@@ -89,8 +88,7 @@ def copy(c: Course, node: Node) -> None:
 
 
 def join(c: Course, first: Node) -> Node:
-    second = c.add_node(*SETTINGS, f"seeds={first.address}")
-    shutil.copy(first.directory / "internode.key", second.directory)
+    second = c.add_peer(first, *SETTINGS)
     with c.step("a second node joins, and copies half", c.options.rows) as step:
         second.start()
         second.nodetool("rebuild")

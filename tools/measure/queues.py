@@ -8,7 +8,6 @@ step of its own, because the replicas pass all dead rows in it."""
 
 import contextlib
 import pathlib
-import shutil
 import sys
 import time
 from typing import Any
@@ -54,9 +53,7 @@ def work(c: Course) -> None:
     first = c.add_node(*SETTINGS)
     first.start()
     for _ in range(1, NODES):
-        node = c.add_node(*SETTINGS, f"seeds={first.address}")
-        shutil.copy(first.directory / "internode.key", node.directory)
-        node.start()
+        c.add_peer(first, *SETTINGS).start()
     wait_until_up(first, NODES)
     past = range(c.options.rows)
     head = range(past.stop, past.stop + HEAD_ROWS)

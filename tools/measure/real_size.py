@@ -201,8 +201,7 @@ def move(c: Course, table: Table, title: str, size: int, is_cassandra: bool) -> 
     if is_cassandra:
         second: Node = CassandraNode(c)
     else:
-        second = c.add_node(*SETTINGS, f"seeds={first.address}")
-        shutil.copy(first.directory / "internode.key", second.directory)
+        second = c.add_peer(first, *SETTINGS)
     with under_load(c, table, first, f"{title}: join"):
         second.start()
         wait_until_up(first, 2)

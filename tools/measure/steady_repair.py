@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import json
 import pathlib
-import shutil
 import sys
 import time
 from collections.abc import Callable
@@ -61,10 +60,8 @@ def measure(c: Course, size: int, is_cassandra: bool) -> None:
         if is_cassandra:
             node: Node = CassandraNode(c, f"memtable_heap_space: {memtables}\n")
         else:
-            seeds = [f"seeds={each.address}" for each in c.nodes]
-            node = c.add_node(*SETTINGS, f"memtable_heap_space={memtables}", *seeds)
-            if seeds:
-                shutil.copy(c.nodes[0].directory / "internode.key", node.directory)
+            settings = (*SETTINGS, f"memtable_heap_space={memtables}")
+            node = c.add_peer(c.nodes[0], *settings) if c.nodes else c.add_node(*settings)
         node.start()
     wait_until_up(c.nodes[0], 2)
     with c.step(f"{title}: load", rows):

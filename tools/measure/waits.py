@@ -8,7 +8,6 @@ stored data differs."""
 
 import contextlib
 import pathlib
-import shutil
 import sys
 import time
 from collections.abc import Iterator
@@ -56,8 +55,7 @@ def measure(c: Course, rows: int) -> None:
         node.nodetool("drain")
     node.stop()
     node.start()
-    second = c.add_node(*SETTINGS, f"seeds={node.address}")
-    shutil.copy(node.directory / "internode.key", second.directory)
+    second = c.add_peer(node, *SETTINGS)
     with step_after_writes(c, node, "join", rows) as step:
         step.note = f"the source had {node.metric('runs')} sorted runs"
         second.start()
