@@ -54,12 +54,21 @@ static uint64_t keyspaces_expired_after(const struct schema *s, int64_t age_s)
     return keyspaces;
 }
 
+static void note_kept(struct control *c, member_number member)
+{
+    if (missed_find(&c->missed.kept, member) == NULL)
+        add_now(c, &c->missed.kept, member, 0);
+}
+
 static void follow_kept(struct control *c, const struct message_keeps *m)
 {
     struct missed_list *kept = &c->missed.kept;
     for (uint16_t i = 0; i < m->count; i++)
-        if (missed_find(kept, m->members[i]) == NULL)
-            add_now(c, kept, m->members[i], 0);
+        note_kept(c, m->members[i]);
+    /* Hints can expire before their shard has listed the member. */
+    for (uint32_t i = 0; i < m->news.tallies.count; i++)
+        if (m->news.tallies.items[i].counts[FATE_STORED])
+            note_kept(c, m->news.tallies.items[i].member);
     for (uint32_t i = kept->count; i-- > 0;) {
         struct missed_writes lost = kept->items[i];
         lost.until_s = wall_s(c->now.wall);

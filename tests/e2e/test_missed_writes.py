@@ -143,6 +143,9 @@ def test_hints_disappear_in_their_first_seconds(make_cluster, cause):
         for path in (cluster.directory / first).glob('data/shards/*/data.mdb'):
             path.unlink()
         cluster.start(first)
+    else:  # The keeper looks at the hints of a member when that member is up.
+        eventually(lambda: not admin(cluster, first).get('listpendinghints')['hints'])
+        cluster.start(victim)
     eventually(lambda: behind(first) == {victim})
 
 

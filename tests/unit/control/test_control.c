@@ -529,6 +529,28 @@ static void test_a_change_is_everywhere_when_it_is_answered(void **state)
     end(c);
 }
 
+static void test_hints_expire_before_their_shard_lists_them(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 3);
+    assert_int_equal(change(c, 0, KEYSPACE), OK);
+    assert_int_equal(
+        change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY) WITH gc_grace_seconds = 1"), OK);
+    struct control *keeper = c->nodes[0].control;
+    struct hint_tally stored = {.member = seen(c, 0, 2)->number, .counts[FATE_STORED] = 1};
+    for (uint16_t shard = 0; shard < SHARDS; shard++) {
+        struct message_keeps m = {.head = {.from = shard, .verb = VERB_KEEPS},
+                                  .has_scanned = true,
+                                  .news.tallies = {&stored, shard == 0}};
+        keeps_take(keeper, &m);
+        missed_take(keeper, &m);
+    }
+    assert_true(control_missed_since_s(keeper, seen(c, 0, 2)) > 0);
+    assert_int_equal(control_missed_since_s(keeper, seen(c, 0, 1)), 0);
+    end(c);
+}
+
 static void test_changes_of_two_nodes_do_not_fork(void **state)
 {
     (void)state;
@@ -1634,6 +1656,7 @@ int main(void)
         cmocka_unit_test(test_clients_are_told_who_takes_them),
         cmocka_unit_test(test_six_nodes_at_once),
         cmocka_unit_test(test_a_change_is_everywhere_when_it_is_answered),
+        cmocka_unit_test(test_hints_expire_before_their_shard_lists_them),
         cmocka_unit_test(test_changes_of_two_nodes_do_not_fork),
         cmocka_unit_test(test_a_minority_changes_nothing),
         cmocka_unit_test(test_who_was_away_catches_up_before_it_serves),
