@@ -88,7 +88,7 @@ def test_the_driver_reads_functions(make_node):
 
 
 def with_one_row(make_node, *options):
-    c = make_node(*ON, *options).start().connect()
+    c = make_node(*ON, *options).start().connect(timeout_s=300)
     c.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
             "'replication_factor': 1}")
     c.query('CREATE TABLE ks.t (k int PRIMARY KEY)')
