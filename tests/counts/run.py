@@ -32,7 +32,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE.parent / "golden"), str(HERE.parent / "e2e")]
 from admin import Admin  # noqa: E402
 from cqlwire import OP, Connection, string  # noqa: E402
-from helenus import free_port  # noqa: E402
+from helenus import free_port, scratch_root  # noqa: E402
 
 OPERATIONS = 1000
 WARM_UP = 300
@@ -44,7 +44,7 @@ WITH_RUNS = ["--shards", "1", "--sorted-runs-from-size", "0MiB",
              "--autocompaction-on-startup-enabled", "false"]
 # So many changes of the schema are kept one by one before all of it is written.
 CHANGES = 32
-TRIES = 3
+TRIES_MIN, TRIES_MAX = 3, 12
 TOLERANCE = 0.05
 # A change waits for the disk again and again, and what the node does meanwhile is counted too.
 SCHEMA_TOLERANCE = 0.25
@@ -60,6 +60,7 @@ LONG_TIMEOUTS = [word for kind in ("read-", "range-", "write-", "")
                  for word in (f"--{kind}request-timeout", "60s")]
 # Where a small absolute difference is no news: a timer that happened to fire in between.
 SLACK = {"instructions": 200, "allocations": 0.02}
+BASELINE = HERE / "baseline.json"
 
 
 class Node:
@@ -165,20 +166,41 @@ def run(connection, bodies, in_flight, kind="EXECUTE"):
                 sys.exit(f"an operation was answered with opcode {opcode}: {answer!r}")
 
 
-def measured(node, connection, bodies, few, in_flight, kind="EXECUTE"):
-    """Returns the instructions and the allocations of one operation.
+def has_grown(name, now, baseline):
+    then = baseline.get(name)
+    tolerance = SCHEMA_TOLERANCE if name.startswith(VARYING) else TOLERANCE
+    return then is None or now > max(then * (1 + tolerance), then + SLACK[name.rsplit("_", 1)[1]])
 
-    After a warm-up it counts the first `few` operations, and all of them. Each count is the lowest
-    of several tries, to leave out what the node's timers do. The instructions are the difference
-    between the two counts, which removes the cost of counting. The allocations come from the short
-    run alone: on a slow machine, every try of the long run includes a timer that allocates."""
-    def lowest(some):
-        tries = [node.counted(lambda: run(connection, some, in_flight, kind)) for _ in range(TRIES)]
-        return [min(counts) for counts in zip(*tries)]
+
+def settled(try_once, counts_of, baseline=None):
+    """Returns counts_of() the lowest numbers of several tries.
+
+    The node's timers add to a try, and the more so the slower the machine is. So there are more
+    tries while a count is above its limit. What has really grown is above it in all of them."""
+    baseline, tries = baseline or json.loads(BASELINE.read_text()), []
+    while True:
+        tries.append(try_once())
+        counts = counts_of(*map(min, zip(*tries)))
+        is_within = not any(has_grown(name, now, baseline) for name, now in counts.items())
+        if len(tries) >= (TRIES_MIN if is_within else TRIES_MAX):
+            return counts
+
+
+def measured(node, connection, name, bodies, few, in_flight, kind="EXECUTE", allocations=False):
+    """Returns the instructions of one operation by their name, and on request its allocations.
+
+    After a warm-up it counts the first `few` operations, and all of them. The instructions are the
+    difference between the two counts, which removes the cost of counting. The allocations come from
+    the short run alone: on a slow machine, every long run includes a timer that allocates."""
+    def counted(some):
+        return node.counted(lambda: run(connection, some, in_flight, kind))
+
+    def counts_of(base, allocated, full, _):
+        counts = {f"{name}_instructions": round((full - base) / (len(bodies) - few), 2)}
+        return counts | ({f"{name}_allocations": round(allocated / few, 2)} if allocations else {})
 
     run(connection, bodies, in_flight, kind)
-    (base, allocations), (full, _) = lowest(bodies[:few]), lowest(bodies)
-    return round((full - base) / (len(bodies) - few), 2), round(allocations / few, 2)
+    return settled(lambda: counted(bodies[:few]) + counted(bodies), counts_of)
 
 
 def connect(node):
@@ -211,10 +233,8 @@ def measure_tables(node):
     counts = {}
 
     def count_as(name, bodies, kind="EXECUTE"):
-        costs = measured(node, connection, bodies, REQUESTS, 1, kind)
-        counts[f"{name}_instructions"] = costs[0]
-        if name == "slice":  # the others allocate, or let memtables grow
-            counts["slice_allocations"] = costs[1]
+        # The others allocate, or let memtables grow.
+        counts.update(measured(node, connection, name, bodies, REQUESTS, 1, kind, name == "slice"))
 
     after = f"WHERE k = 0 AND c >= ? LIMIT {SLICE_ROWS}"
     conditional = ("BEGIN BATCH UPDATE counts.flows SET m[?] = 'a task' WHERE k = {0}; "
@@ -254,10 +274,10 @@ def measure_schema(node, connection):
     for among, more in (("few", 0), ("1000", 1000)):
         create(more)
         # The lowest count leaves out the timers that add up the figures of all tables.
-        tries = [node.counted(lambda: create(CHANGES)) for _ in range(TRIES)]
-        costs = map(min, zip(*tries))
-        for kind, cost in zip(("instructions", "allocations"), costs):
-            counts[f"create_table_among_{among}_{kind}"] = round(cost / CHANGES, 2)
+        counts |= settled(
+            lambda: node.counted(lambda: create(CHANGES)),
+            lambda *costs: {f"create_table_among_{among}_{kind}": round(cost / CHANGES, 2)
+                            for kind, cost in zip(("instructions", "allocations"), costs)})
     return counts
 
 
@@ -269,7 +289,7 @@ def measure_logged(node, connection):
     insert = connection.prepare("INSERT INTO counts.logged (k, v) VALUES (?, ?)")
     many = [execute(connection, insert, [number(i), bytes([i % 251]) * 100])
             for i in range(WARM_UP + OPERATIONS)]
-    return measured(node, connection, many, WARM_UP, 32)[0]
+    return measured(node, connection, "logged_write_32_in_flight", many, WARM_UP, 32)
 
 
 def store_rows(helenusd, folder, keys):
@@ -301,14 +321,14 @@ def finish_upkeep(helenusd, folder):
         node.stop()
 
 
-def measure_stored_read(helenusd, folder):
+def measure_stored_read(helenusd, folder, name):
     """A read of a row in the data file, with 32 in flight."""
     node = Node(helenusd, folder, WITH_RUNS)
     try:
         connection = connect(node)
         select = connection.prepare("SELECT v FROM counts.t WHERE k = ?")
         many = [execute(connection, select, [number(i)]) for i in range(WARM_UP + OPERATIONS)]
-        return measured(node, connection, many, WARM_UP, 32)[0]
+        return measured(node, connection, name, many, WARM_UP, 32)
     finally:
         node.stop()
 
@@ -317,12 +337,12 @@ def measure_runs(helenusd, folder):
     folder.mkdir()
     store_rows(helenusd, folder, range(STORED_ROWS))
     finish_upkeep(helenusd, folder)
-    counts = {"stored_read_instructions": measure_stored_read(helenusd, folder)}
+    counts = measure_stored_read(helenusd, folder, "stored_read")
     for first in range(STORED_ROWS, STORED_ROWS + RUNS * RUN_ROWS, RUN_ROWS):
         store_rows(helenusd, folder, range(first, first + RUN_ROWS))
     if len(list(folder.glob("data/shards/*/runs/*.mdb"))) != RUNS:
         sys.exit(f"the table does not have {RUNS} runs")
-    return counts | {"stored_read_10_runs_instructions": measure_stored_read(helenusd, folder)}
+    return counts | measure_stored_read(helenusd, folder, "stored_read_10_runs")
 
 
 def measure_quorum(helenusd, folder):
@@ -341,13 +361,15 @@ def measure_quorum(helenusd, folder):
                          "{'class': 'SimpleStrategy', 'replication_factor': 3}")
         connection.query("CREATE TABLE counts.t (k int PRIMARY KEY, v int) "
                          "WITH speculative_retry = 'NEVER'")
-        for name, text in (("write", "INSERT INTO counts.t (k, v) VALUES (?, 1)"),
-                           ("read", "SELECT v FROM counts.t WHERE k = ?"),
-                           ("lwt", "UPDATE counts.t SET v = 1 WHERE k = ? IF v = 1")):
+        select = "SELECT v FROM counts.t WHERE k = ?"
+        for name, text, level in (
+                ("write", "INSERT INTO counts.t (k, v) VALUES (?, 1)", "QUORUM"),
+                ("read", select, "QUORUM"),
+                ("lwt", "UPDATE counts.t SET v = 1 WHERE k = ? IF v = 1", "QUORUM"),
+                ("serial_read", select, "SERIAL")):
             prepared = connection.prepare(text)
-            many = [execute(connection, prepared, [number(i)], "QUORUM")
-                    for i in range(3 * REQUESTS)]
-            counts[f"quorum_{name}_instructions"] = measured(node, connection, many, REQUESTS, 1)[0]
+            many = [execute(connection, prepared, [number(i)], level) for i in range(3 * REQUESTS)]
+            counts |= measured(node, connection, f"quorum_{name}", many, REQUESTS, 1)
     return counts
 
 
@@ -365,9 +387,8 @@ def measure_rows(node, connection):
     for name, (prepared, values) in statements.items():
         many = [execute(connection, prepared, values(i)) for i in range(WARM_UP + OPERATIONS)]
         for in_flight in (1, 32):
-            costs = measured(node, connection, many, WARM_UP, in_flight)
-            for kind, cost in zip(("instructions", "allocations"), costs):
-                counts[f"{name}_{in_flight}_in_flight_{kind}"] = cost
+            counts |= measured(node, connection, f"{name}_{in_flight}_in_flight", many, WARM_UP,
+                               in_flight, allocations=True)
     return counts
 
 
@@ -375,7 +396,7 @@ def measure(node):
     connection = connect(node)
     counts = measure_rows(node, connection)
     counts.update(measure_schema(node, connection))
-    counts["logged_write_32_in_flight_instructions"] = measure_logged(node, connection)
+    counts.update(measure_logged(node, connection))
     rows = connection.query("SELECT count(*) FROM counts.t").rows
     if struct.unpack(">q", rows[0][0])[0] != WARM_UP + OPERATIONS:
         sys.exit(f"the writes that were counted did not all happen: {rows}")
@@ -391,8 +412,7 @@ def compare(counts, baseline):
     for name, now in counts.items():
         then = baseline.get(name)
         mark = ""
-        tolerance = SCHEMA_TOLERANCE if name.startswith(VARYING) else TOLERANCE
-        if then is None or now > max(then * (1 + tolerance), then + SLACK[name.rsplit("_", 1)[1]]):
+        if has_grown(name, now, baseline):
             grown.append(name)
             mark = "  not recorded" if then is None else "  grew"
         print(f"{name:36} {now:10.2f} {then if then is not None else '-':>10}{mark}")
@@ -410,6 +430,11 @@ def prove():
     sys.stdout = stdout
     if grew != ["x_instructions", "x_allocations"] or same:
         sys.exit("the comparison does not find what it is for")
+    for tries, expected in ([11000] * 5 + [10000], 10000), ([11000] * TRIES_MAX, 11000):
+        counts = settled(iter([n] for n in tries).__next__, lambda n: {"x_instructions": n},
+                         {"x_instructions": 10000})
+        if counts != {"x_instructions": expected}:
+            sys.exit("more tries do not tell noise from growth")
 
 
 def measure_one_node(helenusd, folder):
@@ -426,7 +451,7 @@ def measure_one_node(helenusd, folder):
 
 def count(helenusd, jobs):
     """valgrind runs a node's threads one at a time, so a second core can count other nodes."""
-    folder = pathlib.Path(tempfile.mkdtemp(prefix="helenus-counts."))
+    folder = pathlib.Path(tempfile.mkdtemp(prefix="helenus-counts.", dir=scratch_root()))
     try:
         with concurrent.futures.ProcessPoolExecutor(jobs) as pool:
             parts = [pool.submit(measure_one_node, helenusd, folder / "one"),
@@ -459,18 +484,9 @@ def main():
         print_by_loops(helenusd)
         return
     counts = count(helenusd, 1 if os.environ.get("UPDATE") else min(2, os.cpu_count()))
-    path = HERE / "baseline.json"
-    baseline = json.loads(path.read_text()) if path.exists() else {}
     if os.environ.get("UPDATE"):
-        path.write_text(json.dumps(counts, indent=4) + "\n")
-        baseline = counts
-    grown = compare(counts, baseline)
-    if grown:
-        # Which writes go to the log together depends on how busy the machine is. What really grew
-        # does so again.
-        print("\nonce more:")
-        again = count(helenusd, 1)
-        grown = compare({name: min(now, again[name]) for name, now in counts.items()}, baseline)
+        BASELINE.write_text(json.dumps(counts, indent=4) + "\n")
+    grown = compare(counts, json.loads(BASELINE.read_text()))
     if grown:
         sys.exit(f"{', '.join(grown)}: record on purpose with UPDATE=1, and say why in the commit")
 
