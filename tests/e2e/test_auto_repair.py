@@ -140,15 +140,23 @@ def test_what_is_due_is_repaired_unasked(cluster):
     without_one(cluster, away, ['ks.due', 'ks.never'], [(k, 'x') for k in range(500)])
     eventually(lambda: level(cluster, 'ks.due', 500), FIRST_S, 'all replicas having all rows')
     began = len(cluster.history('ks.due'))
+    stamps = set()
+
+    def has_three_more():
+        stamps.add(cluster.units('ks.due')[away]['repaired_at'])
+        return len([r for r in cluster.history('ks.due') if r.status == 'SUCCESS']) >= began + 3
+
     # And again and again: every ten seconds at the latest, by one node at a time.
-    eventually(lambda: len([r for r in cluster.history('ks.due') if r.status == 'SUCCESS']) >= began
-               + 3, 60, 'three more repairs', 0.2)
+    eventually(has_three_more, 60, 'three more repairs', 0.2)
     sessions = cluster.history('ks.due')
     assert not overlapping(sessions[:-1])
     whole = [r for r in sessions if r.status == 'SUCCESS']
     assert all(set(r.participants_v2) == {f'{n}:7000' for n in cluster.nodes} for r in whole)
-    gaps = [(b.started_at - a.started_at).total_seconds() for a, b in zip(whole, whole[1:])]
-    assert min(gaps) >= 6, (gaps, [r.coordinator for r in whole])
+    # The interval counts from the scheduler's timestamp. A stall can start a session much later.
+    times = sorted(stamps - {None})
+    assert min(b - a for a, b in zip(times, times[1:])) >= 6, times
+    since = [r.started_at.replace(tzinfo=datetime.UTC).timestamp() - times[0] for r in whole]
+    assert all(s >= 7 * i for i, s in enumerate(s for s in since if s >= 0)), since
     for node, unit in cluster.units('ks.due').items():
         assert unit['repaired_at'] and unit['unrepaired_s'] < 20 and not unit['overdue'], (
             node, unit)
