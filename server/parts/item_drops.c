@@ -137,7 +137,7 @@ static bool is_idle(const struct part *p)
 static struct mono_us deadline(const struct part *p)
 {
     const struct drops *x = of_part(p);
-    if (!is_idle(p) || x->shard->draining || x->shard->is_drained)
+    if (!is_idle(p) || x->shard->is_drained)
         return MONO_NEVER;
     return x->stage == SETTLED ? x->shard->host.now.mono : x->due;
 }

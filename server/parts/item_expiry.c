@@ -133,7 +133,7 @@ static void ask_confirmation(struct expiry *x)
 
 static void delete_more(struct expiry *x)
 {
-    const struct table *t = x->request.shard->draining ? NULL : current_table(x);
+    const struct table *t = x->request.shard->is_drained ? NULL : current_table(x);
     const struct json *const *all = (const void *)x->deletions.p;
     if (t == NULL || table_ends_ttl(x->command.table, t) || is_time_unsure(x))
         x->deletions_begun += deletions_left(x);
@@ -346,7 +346,7 @@ static struct mono_us deadline(const struct part *p)
     if (deletions_left(x))
         return deletions_under_way(x) < DELETIONS_AT_ONCE ? h->now.mono : MONO_NEVER;
     if (!(h->schema->marks & SCHEMA_HAS_ITEMS) || h->limits->expiry_interval_us == 0 ||
-        deletions_under_way(x) || x->request.shard->draining || x->request.shard->is_drained)
+        deletions_under_way(x) || x->request.shard->is_drained)
         return MONO_NEVER;
     const struct member *self = view_self(h->coord.view);
     if (self == NULL || self->is_joining || is_time_unsure(x))
