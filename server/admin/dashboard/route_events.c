@@ -41,17 +41,50 @@ static void add_entries(struct buf *entries, const json_t *answer, bool is_new)
 }
 
 /* One node's events are never folded into each other, or a flapping node would seem to be stable.
- * Nor are those in which nodes speak of themselves. The earliest report stands for all. */
+ * Nor are those in which nodes speak of themselves. */
+static bool may_fold_next(const struct entry *a)
+{
+    return a[0].is_new != a[1].is_new && a[1].at_ms - a[0].at_ms <= SAME_EVENT_MS &&
+           strcmp(a[0].text, a[1].text) == 0 && !strstr(a[0].text, "this node");
+}
+
+/* In a chain of an odd length, returns the entry without which the pairs are closest in time. */
+static size_t odd_one_of(const struct entry *chain, size_t count)
+{
+    size_t odd = 0;
+    /* The sum of the pairs' distances, minus that sum without the first entry. */
+    int64_t sum_ms = 0, least_ms = 0;
+    for (size_t i = 2; i < count; i += 2) {
+        sum_ms += (chain[i - 1].at_ms - chain[i - 2].at_ms) - (chain[i].at_ms - chain[i - 1].at_ms);
+        if (sum_ms <= least_ms) {
+            least_ms = sum_ms;
+            odd = i;
+        }
+    }
+    return odd;
+}
+
+/* Each entry of the chain may be folded with the next. The earliest report stands for all. */
+static void fold_chain(struct entry *chain, size_t count)
+{
+    size_t odd = count % 2 ? odd_one_of(chain, count) : count;
+    for (size_t i = 0; i < count; i++) {
+        if (i == odd)
+            continue;
+        struct entry *first = &chain[i], *second = &chain[++i];
+        add_number(first->json, "nodes_count", number_at(second->json, "nodes_count"));
+        json_decref(second->json);
+        second->json = NULL;
+    }
+}
+
 static void fold(struct entry *all, size_t count)
 {
     qsort(all, count, sizeof *all, by_text_and_time);
-    for (struct entry *a = all, *b = a + 1; b < all + count; a++, b++) {
-        if (a->json == NULL || a->is_new == b->is_new || b->at_ms - a->at_ms > SAME_EVENT_MS ||
-            strcmp(a->text, b->text) != 0 || strstr(a->text, "this node"))
-            continue;
-        add_number(a->json, "nodes_count", number_at(b->json, "nodes_count"));
-        json_decref(b->json);
-        b->json = NULL;
+    for (size_t first = 0, end = 1; first < count; first = end++) {
+        while (end < count && may_fold_next(&all[end - 1]))
+            end++;
+        fold_chain(&all[first], end - first);
     }
 }
 

@@ -40,6 +40,35 @@ static void test_each_outage_of_a_flapping_node_is_shown_once(void **state)
     json_decref(sum);
 }
 
+/* Of three outages, one node has seen all, and two others any subset. They differ by up to 2 s. */
+static void test_a_node_is_counted_in_the_outages_that_it_has_seen(void **state)
+{
+    (void)state;
+    for (int seen = 0; seen < 1 << 6; seen++)
+        for (int full = 0; full < 2; full++)
+            for (int skew = -1; skew <= 1; skew++) {
+                json_t *sum = json_object();
+                const json_t *all = NULL;
+                int masks[] = {seen & 7, seen & 7, seen >> 3}, counts[3] = {0};
+                masks[full] = 7;
+                for (int node = 0; node < 3; node++) {
+                    json_t *events = json_array();
+                    for (int i = 0; i < 3; i++)
+                        if (masks[node] >> i & 1) {
+                            counts[i]++;
+                            json_array_append_new(
+                                events, event("node", "x is down", 10 + 10 * i + skew * node));
+                        }
+                    all = merge(sum, events);
+                }
+                assert_int_equal(json_array_size(all), 3);
+                for (size_t i = 0; i < 3; i++)
+                    assert_int_equal(number_at(json_array_get(all, 2 - i), "nodes_count"),
+                                     counts[i]);
+                json_decref(sum);
+            }
+}
+
 static void test_many_events_of_one_kind_leave_room_for_others(void **state)
 {
     (void)state;
@@ -68,6 +97,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_outage_of_a_flapping_node_is_shown_once),
+        cmocka_unit_test(test_a_node_is_counted_in_the_outages_that_it_has_seen),
         cmocka_unit_test(test_many_events_of_one_kind_leave_room_for_others),
         cmocka_unit_test(test_malformed_events_are_left_out),
     };
