@@ -101,6 +101,38 @@ def test_following_the_repair_of_a_dropped_keyspace(make_cluster, page):
         "return forcedRepair('constructor', { units: 1 }).follow(last).text")
 
 
+def test_the_node_dies_while_a_repair_is_followed(make_cluster, page):
+    cluster = make_cluster({'dc1': 1})
+    page.visit(cluster.nodes[0])
+    page.execute_script("outcome = { follow: () => ({ fraction: 0.5, text: 'runs' }) }; show()")
+    page.awaits('#outcome', 'runs')
+    cluster.kill()
+    page.awaits('#outcome.bad', 'cannot be followed')
+    cluster.start()
+    page.awaits('#outcome:not(.bad)', 'runs')
+
+
+def test_keyspaces_with_equal_replication_share_a_row(make_cluster, page):
+    cluster, session = start(make_cluster, page, 2)
+    for name in 'second', 'third':
+        cluster.keyspace(session, name)
+    page.awaits('#replication', 'third')
+    assert page.texts('#replication td:first-child') == ['ks, second, third']
+
+
+def test_tab_goes_on_from_a_button_that_is_gone(make_cluster, page):
+    def tab():
+        ActionChains(page).send_keys(Keys.TAB).perform()
+        return page.texts(':focus')
+    start(make_cluster, page, 2)
+    assert tab() == ['Log out']
+    page.awaits('[data-command=pause]', 'Pause')
+    page.execute_script("document.querySelector('[data-command=pause]').focus()")
+    ActionChains(page).send_keys(Keys.ENTER).perform()
+    page.awaits('#repair p', 'Automatic repair: paused (2 nodes).')
+    assert tab() == ['Resume']
+
+
 def test_a_node_without_gossip(make_cluster, page):
     node, = make_cluster({'dc1': 1}).nodes
     page.visit(node)

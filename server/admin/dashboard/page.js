@@ -327,7 +327,9 @@ function stoppable(name, members, isNeeded) {
 function showReplication(members, { groups, error }) {
   if (error) return put('replication', note(`Not known: ${error}.`, 'attention'));
   const unmet = r => Object.values(r.levels).filter(met => !met).length;
-  const rows = groups.flatMap(g => g.dcs.filter(d => d.factor).map(d => ({ ...g, ...d, key: `${g.keyspaces[0]} ${d.dc}`, needed: new Set(Object.values(g.needed)) })));
+  const alike = merged(groups, g => [g.simple, g.dcs, g.needed],
+    (a, b) => ({ keyspaces: [...a.keyspaces, ...b.keyspaces].sort() }));
+  const rows = alike.flatMap(g => g.dcs.filter(d => d.factor).map(d => ({ ...g, ...d, key: `${g.keyspaces[0]} ${d.dc}`, needed: new Set(Object.values(g.needed)) })));
   const names = r => {
     const [first, more] = fold(`keyspaces like ${r.key}`, r.keyspaces, 3);
     return [first.join(', '), more];
@@ -581,9 +583,10 @@ function repairCard(k, nodes, now) {
 
 // The tables that need repair most come first. Hundreds of rows would take seconds to draw.
 function heatTable({ name, tables: all }, now) {
-  const urgency = t => Math.max(t.oldest_s === null ? 0.749 : 0, // as in route_maintenance.c
-    t.gc_grace_s && (now - (t.oldest_s ?? t.born_s)) / t.gc_grace_s);
-  const [tables, more] = fold(`heat of ${name}`, all.sort((a, b) => urgency(b) - urgency(a)));
+  const age = t => now - (t.oldest_s ?? t.born_s);
+  const urgency = t => severity(heatOf(age(t), t.gc_grace_s, t.oldest_s !== null)[0]);
+  all.sort((a, b) => urgency(b) - urgency(a) || age(b) - age(a));
+  const [tables, more] = fold(`heat of ${name}`, all);
   const rows = tables.map(t => make('tr', { 'data-table': `${t.keyspace}.${t.table}`, 'data-key': `${t.keyspace}.${t.table}` }, make('td', {}, labelled(`${t.keyspace}.${t.table}`)),
     make('td', { class: 'number' }, duration(t.gc_grace_s)), ...t.bins.map((b, i) => {
       const [style, text] = b === false ? ['none', 'not replicated on this node'] : heatOf(now - (b ?? t.born_s), t.gc_grace_s, b !== null);
@@ -702,6 +705,7 @@ function manualRepair(keyspace, { id, message }) {
 function currentOutcome() {
   if (outcome?.until < performance.now()) outcome = null;
   if (!outcome?.follow) return outcome;
+  if (failure) return bad('The repair cannot be followed while this node does not answer.');
   const now = last.asked_at > posted_at ? outcome.follow(last) : { fraction: null, text: 'The repair was requested.' };
   return 'fraction' in now ? now : outcome = now;
 }
