@@ -535,8 +535,8 @@ static void test_hints_expire_before_their_shard_lists_them(void **state)
     struct cluster *c = &cluster;
     begin(c, 3);
     assert_int_equal(change(c, 0, KEYSPACE), OK);
-    assert_int_equal(
-        change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY) WITH gc_grace_seconds = 1"), OK);
+    assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY) WITH gc_grace_seconds = 1"),
+                     OK);
     struct control *keeper = c->nodes[0].control;
     struct hint_tally stored = {.member = seen(c, 0, 2)->number, .counts[FATE_STORED] = 1};
     for (uint16_t shard = 0; shard < SHARDS; shard++) {
