@@ -113,11 +113,12 @@ def test_the_node_dies_while_a_repair_is_followed(make_cluster, page):
 
 
 def test_keyspaces_with_equal_replication_share_a_row(make_cluster, page):
+    """The node reports a keyspace on its own if its name comes before those of the older ones."""
     cluster, session = start(make_cluster, page, 2)
-    for name in 'second', 'third':
+    for name in 'first', 'third':
         cluster.keyspace(session, name)
     page.awaits('#replication', 'third')
-    assert page.texts('#replication td:first-child') == ['ks, second, third']
+    assert page.texts('#replication td:first-child') == ['first, ks, third']
 
 
 def test_tab_goes_on_from_a_button_that_is_gone(make_cluster, page):
