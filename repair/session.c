@@ -172,20 +172,13 @@ static const char *const phase_names[] = {
 void repair_session_progress(const struct repair_session *s, struct repair_progress *out)
 {
     *out = s->progress;
-    static const uint8_t begins[] = {
-        [PHASE_PREPARE] = 0, [PHASE_FLUSH] = 2,   [PHASE_HOLD] = 5,         [PHASE_TABLES] = 7,
-        [PHASE_SUMS] = 10,   [PHASE_LEAVES] = 15, [PHASE_FLUSH_AGAIN] = 20, [PHASE_SUMS_AGAIN] = 25,
-        [PHASE_PARTS] = 27,  [PHASE_ROWS] = 30,   [PHASE_FLUSH_ROWS] = 95,  [PHASE_HEAL] = 96,
-        [PHASE_CHECK] = 97,  [PHASE_SETTLE] = 97, [PHASE_CONFIRM] = 98,     [PHASE_RAISE] = 98,
-        [PHASE_ERASE] = 98,  [PHASE_END] = 99,    [PHASE_OVER] = 100};
-    out->percent = begins[s->phase];
-    if (s->phase == PHASE_ROWS && s->leaves.count)
-        out->percent = (uint16_t)(30 + 65 * recent_progress(s, entries_progress(s)));
-    if (s->phase < PHASE_ROWS && s->passes_done)
-        out->percent = (uint16_t)(30 + 65 * recent_progress(s, 0));
-    uint16_t copied = (uint16_t)(15 + 80 * (s->copied_share < 1 ? s->copied_share : 1));
-    if (s->phase >= PHASE_LEAVES && out->percent < copied)
-        out->percent = copied;
+    /* The phases from SUMS to HEAL can repeat, so only what they have repaired counts. */
+    if (s->phase < PHASE_SUMS)
+        out->percent = s->phase > PHASE_FLUSH ? 5 : 0;
+    else if (s->phase <= PHASE_HEAL)
+        out->percent = (uint16_t)(10 + 85 * recent_progress(s));
+    else
+        out->percent = s->phase == PHASE_OVER ? 100 : 97;
 }
 
 void repair_session_outcome(const struct repair_session *s, struct repair_outcome *out)

@@ -48,14 +48,6 @@ bool entries_done(const struct repair_session *s)
     return s->leaf_next == s->leaves.count;
 }
 
-double entries_progress(const struct repair_session *s)
-{
-    size_t done = s->leaf_next;
-    for (size_t i = 0; i < s->lanes_count; i++)
-        done -= s->lanes[i].leaf_end - s->lanes[i].leaf;
-    return (double)done / (double)s->leaves.count;
-}
-
 /* Takes the next leaves. */
 static void lane_begin(struct repair_session *s, struct lane *l)
 {
@@ -209,9 +201,9 @@ static bool lane_differs(const struct repair_session *s, const struct lane *l,
 static void lane_leaves(struct repair_session *s, struct lane *l, const struct token *t)
 {
     while (l->leaf < l->leaf_end && (!t || s->leaves.items[l->leaf].to.value < t->value)) {
-        if (s->recent.since_us) {
-            recent_end_leaf(s, l);
-        } else if (!l->leaf_differs) {
+        bool is_settled = !s->recent.since_us || recent_end_leaf(s, l);
+        s->leaves_done += is_settled ? 1 : l->leaf_differs ? 0.5 : 0;
+        if (!s->recent.since_us && !l->leaf_differs) {
             struct repair_range *leaf = &s->leaves.items[l->leaf];
             struct spans *list = &s->suspects;
             struct repair_range *last = list->count ? &list->items[list->count - 1] : NULL;

@@ -154,8 +154,8 @@ static void note_progress(struct repair_session *s, struct leaves_lane *l, struc
     size_t at = ranges_find(ranges, s->empty_next - s->empty_first, last);
     double passed = repair_ranges_share(ranges, at) +
                     repair_ranges_share(&(struct repair_range){ranges[at].after, last}, 1);
-    s->copied_share += (passed - (passed < l->passed ? 0 : l->passed)) /
-                       (s->o.receiver.shards ? s->o.receiver.shards : 1) / s->differing_share;
+    s->repaired_share += (passed - (passed < l->passed ? 0 : l->passed)) /
+                         (s->o.receiver.shards ? s->o.receiver.shards : 1) / s->differing_share;
     l->passed = passed;
 }
 

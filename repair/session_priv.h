@@ -233,8 +233,12 @@ struct repair_session {
      * is found that some of it cannot be read there. */
     struct spans empty;
     size_t empty_first, empty_next; /* under way: from the first on, up to the next */
-    /* The share of the ring that differs, and about how much of that has been copied in bulk. */
-    double differing_share, copied_share;
+    /* The share of the ring that differs, and about how much of that has been repaired in bulk or
+     * by the passes that have ended. */
+    double differing_share, repaired_share;
+    /* The leaves that the current pass has settled. One that it has repaired, but that may still
+     * differ, counts half. */
+    double leaves_done;
     /* The first part of the participant that no lane has; not known while one asks for it. */
     uint32_t source_part;
     bool source_part_is_known, source_parts_end;
@@ -308,14 +312,15 @@ void recent_ask_sums(struct repair_session *s, struct lane *l);
 void recent_sums_reply(struct repair_session *s, uint32_t lane, size_t part, struct bytes body);
 /* Notes an entry that a participant has listed in the lane's current leaf. */
 void recent_note_listed(const struct repair_session *s, struct lane *l, size_t part, uint64_t hash);
-/* Ends the lane's current leaf, and keeps it for the next pass if it may still differ. */
-void recent_end_leaf(struct repair_session *s, const struct lane *l);
+/* Ends the lane's current leaf. If it may still differ, keeps it for the next pass and returns
+ * false. */
+bool recent_end_leaf(struct repair_session *s, const struct lane *l);
 /* Has the next pass compare the leaf of that token again. Any pass may call it. */
 void recent_repeat_leaf(struct repair_session *s, struct token token);
 /* Ends the pass. Returns true if another one must follow, whose leaves are then in s->leaves. */
 bool recent_end_pass(struct repair_session *s);
-/* Returns the progress, from 0 to 1, of all passes, when `done` of the current one is. */
-double recent_progress(const struct repair_session *s, double done);
+/* Returns about how much of the difference has been repaired, from 0 to 1. It never falls. */
+double recent_progress(const struct repair_session *s);
 
 /* session_floors.c */
 /* The replicas are equal now: begins SETTLE if the floors are to rise, else END. */
@@ -339,8 +344,6 @@ void entries_begin(struct repair_session *s);
 void entries_pump(struct repair_session *s);
 void entries_reply(struct repair_session *s, uint32_t lane, size_t part, struct bytes body);
 bool entries_done(const struct repair_session *s);
-/* Returns the share of the leaves that are through. There must be some. */
-double entries_progress(const struct repair_session *s);
 void entries_free(struct repair_session *s);
 
 /* session_rows.c */

@@ -67,7 +67,7 @@ void recent_note_listed(const struct repair_session *s, struct lane *l, size_t p
     unlisted_of(s, l, l->leaf)[part] -= hash;
 }
 
-void recent_end_leaf(struct repair_session *s, const struct lane *l)
+bool recent_end_leaf(struct repair_session *s, const struct lane *l)
 {
     const uint64_t *unlisted = unlisted_of(s, l, l->leaf);
     const struct repair_range *leaf = &s->leaves.items[l->leaf];
@@ -76,6 +76,7 @@ void recent_end_leaf(struct repair_session *s, const struct lane *l)
         equal++;
     if (equal < s->parts_count)
         spans_add(&s->unsettled, leaf->after, leaf->to);
+    return equal == s->parts_count;
 }
 
 void recent_repeat_leaf(struct repair_session *s, struct token token)
@@ -87,6 +88,8 @@ void recent_repeat_leaf(struct repair_session *s, struct token token)
 
 bool recent_end_pass(struct repair_session *s)
 {
+    s->repaired_share = recent_progress(s);
+    s->leaves_done = 0;
     if (s->unsettled.count == 0)
         return false;
     spans_sort(&s->unsettled);
@@ -101,9 +104,9 @@ bool recent_end_pass(struct repair_session *s)
     return true;
 }
 
-/* Each pass but the last takes half of what is left. */
-double recent_progress(const struct repair_session *s, double done)
+double recent_progress(const struct repair_session *s)
 {
-    double left = 1.0 / (double)(UINT64_C(1) << s->passes_done);
-    return 1 - left + left * done / (s->recent.since_us ? 2 : 1);
+    double before = s->repaired_share < 1 ? s->repaired_share : 1;
+    return s->leaves_done ? before + (1 - before) * s->leaves_done / (double)s->leaves.count
+                          : before;
 }

@@ -90,6 +90,39 @@ static void a_leaf_is_listed_whole_only_if_an_older_write_is_missing(void **stat
     }
 }
 
+/* A pass that finds nothing must not count, and one that finds everything must count fully. Only a
+ * second comparison shows that an overwrite was all that a leaf lacked. */
+static void progress_follows_the_rows_whichever_pass_finds_them(void **state)
+{
+    (void)state;
+    enum { ROWS = 4000 };
+    static const int64_t timestamps[] = {MISSED_US, REPAIRED_US, OLD_US + 1};
+    for (int i = 0; i < 6; i++) {
+        struct cluster w;
+        struct repair_progress p = {0};
+        bool overwrites = i % 2;
+        cluster_init(&w, 1, 3);
+        w.track = false;
+        for (int k = 0; k < ROWS; k++) {
+            put(&w, ALL, k, 0, OLD_US);
+            put(&w, 3, k, !overwrites, timestamps[i / 2]);
+        }
+        struct repair_session_options o = cluster_options(&w);
+        o.since_us[0] = MISSED_US;
+        o.since_us[1] = REPAIRED_US;
+        struct cluster_session *s = &w.sessions[cluster_begin(&w, &o)];
+        while (cluster_step(&w) && !s->over) {
+            int before = p.percent;
+            repair_session_progress(s->machine, &p);
+            int moved = (int)(100 * p.rows_moved / ROWS);
+            assert_in_range(p.percent, before, moved + 25);
+            assert_true(p.percent >= (overwrites ? moved / 2 : moved) - 5);
+        }
+        assert_int_equal(s->outcome.progress.rows_moved, ROWS);
+        cluster_free(&w);
+    }
+}
+
 static void leaves_that_never_agree_under_load_are_not_listed_whole(void **state)
 {
     (void)state;
@@ -214,6 +247,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_leaf_is_listed_whole_only_if_an_older_write_is_missing),
+        cmocka_unit_test(progress_follows_the_rows_whichever_pass_finds_them),
         cmocka_unit_test(leaves_that_never_agree_under_load_are_not_listed_whole),
         cmocka_unit_test(a_replica_that_is_behind_saves_a_flush),
         cmocka_unit_test(the_remainder_of_a_cut_range_tombstone_is_delivered),
