@@ -53,7 +53,7 @@ void proposer_finish(struct proposer *p, const struct proposal *intent)
     intent_open_parts(&names, &epoch);
     /* By an older view a keyspace that is new would seem to be gone. */
     if (map_get(&p->finishing, bytes_of(key, sizeof key)) || epoch > h->coord.view->epoch ||
-        intent_check_parts(intent->parts) != OK || p->shard->draining ||
+        intent_check_parts(intent->parts) != OK || p->shard->is_drained ||
         p->finishing.count >= FINISHING_MAX)
         return;
     struct lead *l = lead_new(p, intent->parts, take_finishing);

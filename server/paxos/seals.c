@@ -169,7 +169,7 @@ static void serve_node(struct seals *s, struct message_bytes *m)
                                          .deadline = m->head.deadline,
                                          .epoch = m->head.epoch}};
     err_t err =
-        shard->draining ? ERR_TIMED_OUT : seal_get_request(buf_bytes(&m->request), &each.request);
+        shard->is_drained ? ERR_TIMED_OUT : seal_get_request(buf_bytes(&m->request), &each.request);
     if (err != OK) {
         message_reply(&shard->out, &m->head, err);
         return;

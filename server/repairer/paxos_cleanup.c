@@ -260,7 +260,7 @@ static void tick(struct part *p)
     {
         struct wanted *w = container_of(it, struct wanted, item);
         struct arena a;
-        if (c->running || c->shard->draining || w->due.us > c->shard->host.now.mono.us)
+        if (c->running || c->shard->is_drained || w->due.us > c->shard->host.now.mono.us)
             continue;
         /* Nodes that were suspended together would all begin at once, and refuse each other. */
         if (w->due.us + LOOK_S * 1000000 < c->shard->host.now.mono.us) {

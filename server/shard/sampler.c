@@ -136,7 +136,7 @@ static bool admin(struct part *p, struct message_admin *m)
     struct sampler *x = container_of(p, struct sampler, part);
     if (m->call != ADMIN_SAMPLE)
         return false;
-    if (x->asked || x->shard->draining) {
+    if (x->asked || x->shard->is_drained) {
         message_reply(&x->shard->out, &m->head,
                       fail_set(&m->fail, ERR_BUSY,
                                x->asked ? "partitions are already being sampled"

@@ -148,7 +148,7 @@ static bool passes_another_epoch(struct shard *s, struct message *m)
         return false;
     }
     if (s->plain_epoch == 0 && shard_parts_fence(s, m)) {
-        if (s->draining)
+        if (s->is_drained)
             message_reply(&s->out, m, ERR_TIMED_OUT);
         else
             message_push(&s->early, m);
@@ -171,7 +171,7 @@ static inline bool passes_fence(struct shard *s, struct message *m)
 
 bool shard_keeps_early(struct shard *s, struct message *m)
 {
-    bool waits = m->epoch && s->plain_epoch == 0 && shard_is_fenced(s) && !s->draining;
+    bool waits = m->epoch && s->plain_epoch == 0 && shard_is_fenced(s) && !s->is_drained;
     if (m->epoch <= s->host.coord.view->epoch && !waits)
         return false;
     message_push(&s->early, m);

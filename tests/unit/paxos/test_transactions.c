@@ -3,6 +3,7 @@
 #include "cql/schema/rounds.h"
 #include "server/paxos/ask.h"
 #include "server/paxos/intent.h"
+#include "server/paxos/proposer.h"
 #include "tests/unit/node/world.h"
 
 #include <setjmp.h>
@@ -316,6 +317,21 @@ static void a_drained_shard_writes_nothing(void **state)
     }
 }
 
+static void a_drained_shard_finishes_no_transaction(void **state)
+{
+    (void)state;
+    tell(ROUND_ACCEPT, P);
+    tell(ROUND_ACCEPT, Q);
+    for (struct shard *s = w.shards; s < w.shards + w.node.topology.shards; s++) {
+        shard_drain_jobs(s);
+        shard_drain_parts(s);
+    }
+    struct proposer *p = proposer_new(&w.shards[0], NULL, NULL);
+    proposer_finish(p, &intents[P]);
+    assert_true(proposer_is_idle(p));
+    proposer_free(p);
+}
+
 static void witnesses_of_a_dead_leader_go(void **state)
 {
     (void)state;
@@ -537,6 +553,7 @@ int main(void)
         TEST(who_has_missed_the_commit_is_not_forgotten),
         TEST(what_is_left_is_found_after_a_start),
         TEST(a_drained_shard_writes_nothing),
+        TEST(a_drained_shard_finishes_no_transaction),
         TEST(witnesses_of_a_dead_leader_go),
         TEST(a_late_commit_brings_no_witness_back),
         TEST(a_purge_uncovers_no_witness),
