@@ -346,7 +346,8 @@ class Vectors:
         for name, case in (helenus, SEARCH), (helenus, EXACT), ("hnswlib", SEARCH):
             text = f"CPU of a {case}, {name}: {GROWTH} times the rows"
             add(text, "cpu_ms", (name, case, rows), (name, case, few))
-        for name, size in ("cassandra", compared), ("hnswlib", compared), ("hnswlib", rows):
+        peers = ("cassandra", compared), ("hnswlib", compared), ("hnswlib", rows)
+        for name, size in dict.fromkeys(peers):
             text = f"CPU of a search of {size:,} rows: Helenus / {name}"
             add(text, "cpu_ms", (helenus, SEARCH, size), (name, SEARCH, size))
         return lines
