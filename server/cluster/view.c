@@ -120,24 +120,31 @@ static bool pass_over_same(const struct view *v, const struct view *w)
     return true;
 }
 
-/* A placement that is made already for the same ring and replication: of the view before, or of
- * this one. */
-static struct placement *find_placement(const struct view *v, const struct view *before,
-                                        const struct view_keyspace *k)
+/* Returns the placement of any keyspace in the view `in` that is placed like k in v, or NULL. */
+static struct placement *find_alike(const struct view *in, const struct view *v,
+                                    const struct view_keyspace *k)
 {
-    const struct view_keyspace *was = before && before->ring == v->ring && pass_over_same(v, before)
-                                          ? view_keyspace(before, k->name)
-                                          : NULL;
-    if (was && is_placed_alike(before, was, v, k))
-        return was->placement;
-    const struct keyspace *other;
-    for (size_t i = 0;
-         (other = schema_next_keyspace(v->schema, &i)) && !bytes_equal(other->name, k->name);) {
-        const struct view_keyspace *o = view_keyspace(v, other->name);
-        if (o->placement && is_placed_alike(v, o, v, k))
+    const struct keyspace *ks;
+    for (size_t i = 0; (ks = schema_next_keyspace(in->schema, &i));) {
+        const struct view_keyspace *o = view_keyspace(in, ks->name);
+        if (o && o->placement && is_placed_alike(in, o, v, k))
             return o->placement;
     }
     return NULL;
+}
+
+/* Returns an existing placement for the same ring and replication, or NULL. Keyspaces that are
+ * placed alike thus share one. */
+static struct placement *find_placement(const struct view *v, const struct view *before,
+                                        const struct view_keyspace *k)
+{
+    if (before == NULL || before->ring != v->ring || !pass_over_same(v, before))
+        return find_alike(v, v, k);
+    const struct view_keyspace *was = view_keyspace(before, k->name);
+    if (was && is_placed_alike(before, was, v, k))
+        return was->placement;
+    struct placement *p = find_alike(before, v, k);
+    return p ? p : find_alike(v, v, k);
 }
 
 /* Places a keyspace on one ring, of which nobody has missed anything. The view before may have done

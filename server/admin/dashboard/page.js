@@ -327,9 +327,7 @@ function stoppable(name, members, isNeeded) {
 function showReplication(members, { groups, error }) {
   if (error) return put('replication', note(`Not known: ${error}.`, 'attention'));
   const unmet = r => Object.values(r.levels).filter(met => !met).length;
-  const alike = merged(groups, g => [g.simple, g.dcs, g.needed],
-    (a, b) => ({ keyspaces: [...a.keyspaces, ...b.keyspaces].sort() }));
-  const rows = alike.flatMap(g => g.dcs.filter(d => d.factor).map(d => ({ ...g, ...d, key: `${g.keyspaces[0]} ${d.dc}`, needed: new Set(Object.values(g.needed)) })));
+  const rows = groups.flatMap(g => g.dcs.filter(d => d.factor).map(d => ({ ...g, ...d, key: `${g.keyspaces[0]} ${d.dc}`, needed: new Set(Object.values(g.needed)) })));
   const names = r => {
     const [first, more] = fold(`keyspaces like ${r.key}`, r.keyspaces, 3);
     return [first.join(', '), more];
