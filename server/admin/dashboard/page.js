@@ -231,6 +231,7 @@ function linkTo(m) {
 }
 
 function stateOf(m) {
+  if (m.state === 'LEFT') return 'has left';
   return (m.up ? (m.schema_agrees ? 'up' : 'up, schema differs') : `down${m.down_s === null ? '' : ' ' + duration(m.down_s)}`) + ({ JOINING: ', joining', LEAVING: ', leaving', MOVING: ', moving' }[m.state] || '');
 }
 

@@ -43,7 +43,8 @@ static json_t *member_json(const struct admin *a, const struct shown_member *x)
         !self && common_time_behind_us(control_time(a->control), a->now.mono, m->internode, &us);
     bool since = !m->up && m->down_since.us;
     struct buf progress = {0};
-    if (member_is_changing(x))
+    bool has_left = self && control_has_left(a->control);
+    if (member_is_changing(x) && !has_left)
         member_progress(a->control, x, &progress, NULL);
     json_t *o = json_pack(
         "{s:o,s:o,s:o,s:o,s:b,s:b,s:o,s:f,s:o,s:i,s:b,s:s,s:o}", "host_id",
@@ -55,7 +56,7 @@ static json_t *member_json(const struct admin *a, const struct shown_member *x)
         "schema_agrees",
         (int)(self ||
               uuid_equal(&m->schema_version, view_schema_version(control_view(a->control)))),
-        "state", member_state(x), "progress", json_of(buf_bytes(&progress)));
+        "state", has_left ? "LEFT" : member_state(x), "progress", json_of(buf_bytes(&progress)));
     double done = member_fraction_done(a->control, x);
     json_object_set_new(o, "fraction", done < 0 ? json_null() : json_real(done));
     buf_free(&progress);
@@ -205,7 +206,7 @@ static void overview_answer(struct admin_request *r)
 /* What the page shows: "members": [{"host_id", "address", "dc", "rack", "up", "self", "down_s",
  * "share": percent of the tokens, "owns": percent as in `nodetool status`, or null,
  * "clock_behind_s", "tokens", "schema_agrees", "troubles": {name: cause}, "state": "NORMAL",
- * "JOINING", "LEAVING" or "MOVING", "progress": how far that is, "fraction": of a join, from 0 to
+ * "JOINING", "LEAVING", "LEFT" or "MOVING", "progress": how far that is, "fraction": of a join, from 0 to
  * 1, "version", "load_bytes", "free_bytes", "vitals": see hour.h; each null where there is none}],
  * "repair": as ADMIN_REPAIR_AGES, "health": as
  * health_judge(), "history": as hour_json(), "tables": [[keyspace, name, reads, writes: as a

@@ -702,6 +702,54 @@ static void judge_directories(struct judge *j)
     }
 }
 
+static void judge_all(struct judge *j)
+{
+    const struct admin *a = j->a;
+    if (!control_is_ready(a->control))
+        note(j, HEALTH_ERROR, ITEM_not_ready, json_string("this node is not serving clients yet"),
+             "Wait until the node has joined the cluster and caught up; its server log shows what "
+             "it is waiting for");
+    else if (control_refuses(a->control, REFUSAL_CLOSED) && !control_is_superseded(a->control))
+        note(j, HEALTH_WARN, ITEM_no_clients,
+             json_string("this node is not accepting client connections"),
+             "Run nodetool enablebinary to accept them again. A drained node must be restarted");
+    else if (!gossip_is_enabled(control_gossip(a->control)))
+        note(j, HEALTH_WARN, ITEM_node_unreachable,
+             json_string("gossip is disabled on this node, so other nodes count it as down"),
+             "Run nodetool enablegossip");
+    judge_admission(j);
+    judge_other_cluster(j);
+    judge_disk(j);
+    judge_reflinks(j);
+    judge_audit(j);
+    judge_members(j);
+    judge_unreached(j);
+    judge_troubles(j);
+    judge_straggler(j);
+    judge_changes(j);
+    judge_clocks(j);
+    judge_trust(j);
+    judge_certificates(j);
+    judge_logins(j);
+    judge_repair(j);
+    judge_compaction(j);
+    judge_backup(j);
+    judge_damage(j);
+    judge_rebuild(j);
+    judge_start(j);
+    judge_hints(j);
+    judge_hints_lost(j);
+    judge_lost_writes(j);
+    health_judge_keyspaces(j);
+    judge_directories(j);
+    health_judge_ttl_limits(j);
+    health_judge_vectors(j);
+    judge_schema(j);
+    judge_versions(j);
+    judge_voters(j);
+    judge_voters_spread(j);
+}
+
 json_t *health_judge(const struct admin *a, const struct snapshot *s, enum health *worst,
                      enum health *items)
 {
@@ -711,49 +759,12 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
                       .warnings = json_array(),
                       .notes = json_array(),
                       .worst = items};
-    if (!control_is_ready(a->control))
-        note(&j, HEALTH_ERROR, ITEM_not_ready, json_string("this node is not serving clients yet"),
-             "Wait until the node has joined the cluster and caught up; its server log shows what "
-             "it is waiting for");
-    else if (control_refuses(a->control, REFUSAL_CLOSED) && !control_is_superseded(a->control))
+    if (control_has_left(a->control)) /* it hears nothing of the cluster any more */
         note(&j, HEALTH_WARN, ITEM_no_clients,
-             json_string("this node is not accepting client connections"),
-             "Run nodetool enablebinary to accept them again. A drained node must be restarted");
-    else if (!gossip_is_enabled(control_gossip(a->control)))
-        note(&j, HEALTH_WARN, ITEM_node_unreachable,
-             json_string("gossip is disabled on this node, so other nodes count it as down"),
-             "Run nodetool enablegossip");
-    judge_admission(&j);
-    judge_other_cluster(&j);
-    judge_disk(&j);
-    judge_reflinks(&j);
-    judge_audit(&j);
-    judge_members(&j);
-    judge_unreached(&j);
-    judge_troubles(&j);
-    judge_straggler(&j);
-    judge_changes(&j);
-    judge_clocks(&j);
-    judge_trust(&j);
-    judge_certificates(&j);
-    judge_logins(&j);
-    judge_repair(&j);
-    judge_compaction(&j);
-    judge_backup(&j);
-    judge_damage(&j);
-    judge_rebuild(&j);
-    judge_start(&j);
-    judge_hints(&j);
-    judge_hints_lost(&j);
-    judge_lost_writes(&j);
-    health_judge_keyspaces(&j);
-    judge_directories(&j);
-    health_judge_ttl_limits(&j);
-    health_judge_vectors(&j);
-    judge_schema(&j);
-    judge_versions(&j);
-    judge_voters(&j);
-    judge_voters_spread(&j);
+             json_string("this node was decommissioned and has left the cluster"),
+             "Stop it. What it shows of the cluster is out of date");
+    else
+        judge_all(&j);
     enum health h = json_array_size(j.errors)     ? HEALTH_ERROR
                     : json_array_size(j.warnings) ? HEALTH_WARN
                                                   : HEALTH_OK;
