@@ -113,12 +113,23 @@ def test_the_node_dies_while_a_repair_is_followed(make_cluster, page):
 
 
 def test_keyspaces_with_equal_replication_share_a_row(make_cluster, page):
-    """The node reports a keyspace on its own if its name comes before those of the older ones."""
+    """Also if a name comes before those of the older keyspaces."""
     cluster, session = start(make_cluster, page, 2)
     for name in 'first', 'third':
         cluster.keyspace(session, name)
     page.awaits('#replication', 'third')
     assert page.texts('#replication td:first-child') == ['first, ks, third']
+
+
+def test_the_page_of_a_node_that_has_left(make_cluster, page, tmp_path):
+    cluster = make_cluster({'dc1': 2})
+    node = cluster.nodes[1]
+    page.visit(node)
+    nodetool(node, 'decommission', '--force')
+    page.awaits(f'tr[data-node="{node}"]', 'has left')
+    assert page.texts('#items li strong') == ['this node was decommissioned and has left the cluster']
+    assert 'leaving' not in page.texts('main')[0]
+    page.check_layout(tmp_path / 'left')
 
 
 def test_tab_goes_on_from_a_button_that_is_gone(make_cluster, page):
@@ -264,7 +275,7 @@ def check_progress(page):
         return 'The repair of ks has completed' in text
     eventually(has_completed, 180, 'the end of the repair', 0.1)
     assert any(0 < rows < 2000 for _, rows in seen)
-    assert all(abs(percent - rows / 20) <= 35 for percent, rows in seen), seen
+    assert all(abs(percent - rows / 20) <= 25 for percent, rows in seen), seen
 
 
 @pytest.mark.long
@@ -289,12 +300,13 @@ def test_the_repair_of_all_nodes(make_cluster, page):
     assert page.texts('[data-keyspace=ks] [data-fact=Manual]')[0].endswith('repaired since')
 
 
-def test_the_progress_of_a_copy_in_bulk(make_cluster, page):
-    """A node that has none of the rows, and repairs itself, does not compare them."""
+@pytest.mark.parametrize('coordinator', [0, 1])
+def test_the_progress_of_a_repair(make_cluster, page, coordinator):
+    """The node that has the rows compares them. The one that has none copies them in bulk."""
     cluster, session = start(make_cluster, page, 2, *NO_CATCHING_UP, 'shards=2')
     cluster.stop(cluster.nodes[1])
     fall_behind(cluster, session)
-    open_page(page, cluster, cluster.nodes[1])
+    open_page(page, cluster, cluster.nodes[coordinator])
     page.click('[data-keyspace=ks] [data-command=repair]')
     check_progress(page)
 
