@@ -202,7 +202,7 @@ static void lane_leaves(struct repair_session *s, struct lane *l, const struct t
 {
     while (l->leaf < l->leaf_end && (!t || s->leaves.items[l->leaf].to.value < t->value)) {
         bool is_settled = !s->recent.since_us || recent_end_leaf(s, l);
-        s->leaves_done += is_settled ? 1 : l->leaf_differs ? 0.5 : 0;
+        s->pass.leaves += is_settled ? 1 : l->leaf_differs ? 0.5 : 0;
         if (!s->recent.since_us && !l->leaf_differs) {
             struct repair_range *leaf = &s->leaves.items[l->leaf];
             struct spans *list = &s->suspects;

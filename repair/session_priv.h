@@ -200,6 +200,16 @@ struct leaves_lane {
     double passed; /* the share of the ring in the ranges up to its last row */
 };
 
+/* How far the current pass over the leaves is. */
+struct pass_progress {
+    /* The leaves that it has listed and settled. One with differing entries that may still differ
+     * afterwards counts half. */
+    double leaves;
+    /* The entries that it has found to differ, and those of them whose rows it has merged. */
+    uint64_t found, merged;
+    double share; /* the highest estimate so far, from 0 to 1 */
+};
+
 struct repair_session {
     struct repair_session_options o;
     struct part *parts;
@@ -236,9 +246,7 @@ struct repair_session {
     /* The share of the ring that differs, and about how much of that has been repaired in bulk or
      * by the passes that have ended. */
     double differing_share, repaired_share;
-    /* The leaves that the current pass has settled. One that it has repaired, but that may still
-     * differ, counts half. */
-    double leaves_done;
+    struct pass_progress pass;
     /* The first part of the participant that no lane has; not known while one asks for it. */
     uint32_t source_part;
     bool source_part_is_known, source_parts_end;
@@ -319,6 +327,8 @@ bool recent_end_leaf(struct repair_session *s, const struct lane *l);
 void recent_repeat_leaf(struct repair_session *s, struct token token);
 /* Ends the pass. Returns true if another one must follow, whose leaves are then in s->leaves. */
 bool recent_end_pass(struct repair_session *s);
+/* Updates the estimate of the current pass from its counts. */
+void recent_note_progress(struct repair_session *s);
 /* Returns about how much of the difference has been repaired, from 0 to 1. It never falls. */
 double recent_progress(const struct repair_session *s);
 

@@ -89,7 +89,7 @@ void recent_repeat_leaf(struct repair_session *s, struct token token)
 bool recent_end_pass(struct repair_session *s)
 {
     s->repaired_share = recent_progress(s);
-    s->leaves_done = 0;
+    s->pass = (struct pass_progress){0};
     if (s->unsettled.count == 0)
         return false;
     spans_sort(&s->unsettled);
@@ -104,9 +104,18 @@ bool recent_end_pass(struct repair_session *s)
     return true;
 }
 
+/* Listing runs ahead of the rows, by as many as the works hold. */
+void recent_note_progress(struct repair_session *s)
+{
+    struct pass_progress *p = &s->pass;
+    double listed = s->leaves.count ? p->leaves / (double)s->leaves.count : 0;
+    double share = p->found ? listed * (double)p->merged / (double)p->found : listed;
+    if (share > p->share)
+        p->share = share;
+}
+
 double recent_progress(const struct repair_session *s)
 {
     double before = s->repaired_share < 1 ? s->repaired_share : 1;
-    return s->leaves_done ? before + (1 - before) * s->leaves_done / (double)s->leaves.count
-                          : before;
+    return before + (1 - before) * s->pass.share;
 }

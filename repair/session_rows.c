@@ -139,6 +139,7 @@ void work_add(struct repair_session *s, uint32_t work, uint8_t kind, struct byte
     for (size_t p = 0; p < hashes_count; p++)
         hashes[p] = s->lanes[w->lane].streams[p].cur.hash;
     w->keys[w->count++] = (struct work_key){kind, arena_dup(&w->arena, ck), own, hashes};
+    s->pass.found++;
     w->bytes += sizeof *w->keys + s->parts_count + ck.n + hashes_count * sizeof *hashes;
 }
 
@@ -584,6 +585,7 @@ static void work_pump(struct repair_session *s, struct now now, struct work *w)
                 return;
             key_take(s, w);
             w->at++;
+            s->pass.merged++;
             repair_session_spend(s, ENTRIES_PER_ROW);
         }
         work_write(s, now, w);
@@ -620,6 +622,7 @@ void rows_pump(struct repair_session *s, struct now now)
             entries_pump(s);
         works_pump(s, now);
     }
+    recent_note_progress(s);
     if (s->phase == PHASE_ROWS && s->works_busy == 0 && (heal || entries_done(s)))
         repair_session_advance(s);
 }

@@ -91,21 +91,23 @@ static void a_leaf_is_listed_whole_only_if_an_older_write_is_missing(void **stat
 }
 
 /* A pass that finds nothing must not count, and one that finds everything must count fully. Only a
- * second comparison shows that an overwrite was all that a leaf lacked. */
+ * second comparison shows that an overwrite was all that a leaf lacked. A few wide partitions are
+ * listed long before their rows are moved. */
 static void progress_follows_the_rows_whichever_pass_finds_them(void **state)
 {
     (void)state;
-    enum { ROWS = 4000 };
+    enum { ROWS = 1500 };
     static const int64_t timestamps[] = {MISSED_US, REPAIRED_US, OLD_US + 1};
-    for (int i = 0; i < 6; i++) {
+    for (int i = 0; i < 12; i++) {
         struct cluster w;
         struct repair_progress p = {0};
         bool overwrites = i % 2;
+        int partitions = i < 6 ? ROWS : 15;
         cluster_init(&w, 1, 3);
         w.track = false;
         for (int k = 0; k < ROWS; k++) {
-            put(&w, ALL, k, 0, OLD_US);
-            put(&w, 3, k, !overwrites, timestamps[i / 2]);
+            put(&w, ALL, k % partitions, k, OLD_US);
+            put(&w, 3, k % partitions, overwrites ? k : ROWS + k, timestamps[i / 2 % 3]);
         }
         struct repair_session_options o = cluster_options(&w);
         o.since_us[0] = MISSED_US;
@@ -115,7 +117,7 @@ static void progress_follows_the_rows_whichever_pass_finds_them(void **state)
             int before = p.percent;
             repair_session_progress(s->machine, &p);
             int moved = (int)(100 * p.rows_moved / ROWS);
-            assert_in_range(p.percent, before, moved + 25);
+            assert_in_range(p.percent, before, moved + 15);
             assert_true(p.percent >= (overwrites ? moved / 2 : moved) - 5);
         }
         assert_int_equal(s->outcome.progress.rows_moved, ROWS);
