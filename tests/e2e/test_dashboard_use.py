@@ -3,6 +3,7 @@ repairs. What it shows follows the cluster, and what the user is doing is not di
 
 import random
 import re
+import urllib.request
 
 import pytest
 from cassandra.concurrent import execute_concurrent_with_args
@@ -130,6 +131,9 @@ def test_the_page_of_a_node_that_has_left(make_cluster, page, tmp_path):
     assert page.texts('#items li strong') == ['this node was decommissioned and has left the cluster']
     assert 'leaving' not in page.texts('main')[0]
     page.check_layout(tmp_path / 'left')
+    for each, is_ready in zip(cluster.nodes, (1, 0), strict=True):
+        with urllib.request.urlopen(f'http://{each}:7199/metrics') as answer:
+            assert f'\nhelenus_ready {is_ready}\n' in answer.read().decode()
 
 
 def test_tab_goes_on_from_a_button_that_is_gone(make_cluster, page):

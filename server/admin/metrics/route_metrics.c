@@ -361,7 +361,7 @@ static void put_cluster(struct prometheus *p, struct admin *a)
                 1e6);
     put_one(p, METRIC_helenus_schema_epoch, (double)v->epoch);
     put_one(p, METRIC_helenus_schema_agreement, agree);
-    put_one(p, METRIC_helenus_ready, control_is_ready(a->control));
+    put_one(p, METRIC_helenus_ready, control_takes_clients(a->control));
 }
 
 static void put_troubles(struct prometheus *p, const struct control *c)
