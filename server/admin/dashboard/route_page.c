@@ -206,13 +206,13 @@ static void overview_answer(struct admin_request *r)
 /* What the page shows: "members": [{"host_id", "address", "dc", "rack", "up", "self", "down_s",
  * "share": percent of the tokens, "owns": percent as in `nodetool status`, or null,
  * "clock_behind_s", "tokens", "schema_agrees", "troubles": {name: cause}, "state": "NORMAL",
- * "JOINING", "LEAVING", "LEFT" or "MOVING", "progress": how far that is, "fraction": of a join, from 0 to
- * 1, "version", "load_bytes", "free_bytes", "vitals": see hour.h; each null where there is none}],
- * "repair": as ADMIN_REPAIR_AGES, "health": as
- * health_judge(), "history": as hour_json(), "tables": [[keyspace, name, reads, writes: as a
- * replica, since the start, bytes on disk]], "ownership": [{"keyspace", "owns": [percent as in
- * `nodetool status KEYSPACE`, or null, for each member]}], "labels": {"keyspace.table":
- * table_label()} of the hidden tables, and the node itself. */
+ * "JOINING", "LEAVING", "LEFT" or "MOVING", "progress": how far that is, "fraction": of a join,
+ * from 0 to 1, "version", "load_bytes", "free_bytes", "vitals": see hour.h; each null where there
+ * is none}], "repair": as ADMIN_REPAIR_AGES, "health": as health_judge(), "history": as
+ * hour_json(), "tables": [[keyspace, name, reads, writes: as a replica, since the start, bytes on
+ * disk]], "ownership": [{"keyspace", "owns": [percent as in `nodetool status KEYSPACE`, or null,
+ * for each member]}], "labels": {"keyspace.table": table_label()} of the hidden tables, and the
+ * node itself. */
 void route_overview(struct admin_request *r)
 {
     snapshot_take(r, SNAPSHOT_TABLES | SNAPSHOT_HEALTH | SNAPSHOT_GRACELESS, overview_answer);
