@@ -1,10 +1,11 @@
 /* See at_rest.h. */
 #include "server/run/at_rest.h"
 
+#include "cql/base/order.h"
+
 #include <link.h>
 #include <malloc.h>
 #include <sys/mman.h>
-#include <sys/param.h>
 #include <unistd.h>
 
 /* The program's own code lies between these two symbols of the linker. */
@@ -31,8 +32,8 @@ static int let_go(struct dl_phdr_info *object, size_t size, void *unused)
         if (p->p_type != PT_LOAD || p->p_flags & PF_W)
             continue;
         uintptr_t begin = object->dlpi_addr + p->p_vaddr, end = begin + p->p_memsz;
-        unmap_pages(begin, MIN(end, (uintptr_t)code_begin));
-        unmap_pages(MAX(begin, (uintptr_t)code_end), end);
+        unmap_pages(begin, min_u64(end, (uintptr_t)code_begin));
+        unmap_pages(max_u64(begin, (uintptr_t)code_end), end);
     }
     return 0;
 }

@@ -295,6 +295,14 @@ static void what_is_left_is_found_after_a_start(void **state)
     assert_rows(7, 7);
 }
 
+static void drain_shards(void)
+{
+    for (struct shard *s = w.shards; s < w.shards + w.node.topology.shards; s++) {
+        shard_drain_jobs(s);
+        shard_drain_parts(s);
+    }
+}
+
 // The flush of a drain is the last one, so a later write would be only in the log. The shards are
 // drained after each step of the first search for leftovers, whose end is recorded in a row.
 static void a_drained_shard_writes_nothing(void **state)
@@ -305,11 +313,9 @@ static void a_drained_shard_writes_nothing(void **state)
         begin(state);
         for (int i = 0; i < steps; i++)
             world_advance(&w, 10 * STEP_US);
-        for (struct shard *s = w.shards; s < w.shards + w.node.topology.shards; s++) {
-            shard_drain_jobs(s);
-            shard_drain_parts(s);
+        drain_shards();
+        for (struct shard *s = w.shards; s < w.shards + w.node.topology.shards; s++)
             written += store_last_seq(s->store);
-        }
         pass(SECOND_US);
         for (struct shard *s = w.shards; s < w.shards + w.node.topology.shards; s++)
             written -= store_last_seq(s->store);
@@ -322,10 +328,7 @@ static void a_drained_shard_finishes_no_transaction(void **state)
     (void)state;
     tell(ROUND_ACCEPT, P);
     tell(ROUND_ACCEPT, Q);
-    for (struct shard *s = w.shards; s < w.shards + w.node.topology.shards; s++) {
-        shard_drain_jobs(s);
-        shard_drain_parts(s);
-    }
+    drain_shards();
     struct proposer *p = proposer_new(&w.shards[0], NULL, NULL);
     proposer_finish(p, &intents[P]);
     assert_true(proposer_is_idle(p));
