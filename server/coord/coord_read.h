@@ -135,6 +135,8 @@ struct coord_read_options {
     struct coord_spares *spares;
     /* Takes note of the answer's sources. NULL: nobody wants to know. */
     struct coord_sources *sources;
+    /* NULL, or coord_read_plan() of the request's previous read. */
+    const struct replica_plan *earlier_plan;
     /* The epoch of a VERB_SCAN that is served: if it is too old the asker must know. 0: the read is
      * this node's own, and is judged by its newest view. */
     uint64_t epoch;
@@ -189,6 +191,9 @@ err_t coord_read_err(const struct coord_read *r, struct fail *fail) MUST_USE;
 /* Returns how many bytes the chunks take that have come: they are held until they are consumed, or
  * for the next ones. */
 size_t coord_read_bytes(const struct coord_read *r);
+/* Returns what the read has learned about slow and failing replicas, or NULL. It lasts as long as
+ * the read's arena. */
+const struct replica_plan *coord_read_plan(const struct coord_read *r);
 /* Gives the read up: the sink is not called any more. Replies that are still out are awaited. */
 void coord_read_cancel(struct coord_read *r);
 /* Gives the read up because its time is over, and fills in fail: ERR_READ_TIMEOUT, with what was

@@ -192,7 +192,7 @@ struct listing *listing_start(struct coord_read *read, const struct coord_read_o
     l->o = *o;
     l->start = *o->position;
     l->wanted = o->sink.rows_wanted(o->sink.ctx);
-    l->plan = replica_plan_in(o->arena);
+    replica_plan_init(&l->plan, o->arena, o->earlier_plan);
     l->speculate_at = MONO_NEVER;
     l->trip_us = FAR_TRIP_US;
     if (all_nodes) {
@@ -441,6 +441,11 @@ enum coord_progress listing_progress(const struct listing *l)
 size_t listing_bytes(const struct listing *l)
 {
     return l->held;
+}
+
+const struct replica_plan *listing_plan(const struct listing *l)
+{
+    return &l->plan;
 }
 
 err_t listing_err(const struct listing *l)

@@ -816,6 +816,11 @@ size_t coord_read_bytes(const struct coord_read *r)
                          : r->held;
 }
 
+const struct replica_plan *coord_read_plan(const struct coord_read *r)
+{
+    return r->replicated ? &r->replicated->plan : r->listing ? listing_plan(r->listing) : NULL;
+}
+
 err_t coord_read_err(const struct coord_read *r, struct fail *fail)
 {
     const struct replicated *x = r->replicated;

@@ -320,6 +320,7 @@ struct mono_us listing_deadline(const struct listing *l);
 void listing_tick(struct listing *l, struct message_queue *out);
 enum coord_progress listing_progress(const struct listing *l);
 size_t listing_bytes(const struct listing *l);
+const struct replica_plan *listing_plan(const struct listing *l);
 err_t listing_err(const struct listing *l);
 void listing_stop(struct listing *l, err_t err);
 void listing_check_invariants(const struct listing *l);

@@ -527,7 +527,7 @@ void replicated_start(struct coord_read *read, const struct coord_read_options *
     struct replicated *r = arena_alloc(o->arena, sizeof *r);
     *r = (struct replicated){.read = read, .o = *o, .ks = o->command->table->ks};
     r->units_end = &r->units;
-    r->plan = replica_plan_in(o->arena);
+    replica_plan_init(&r->plan, o->arena, o->earlier_plan);
     r->fail.arena = o->arena;
     coord_read_set_replicated(read, r);
     if (o->command->is_range)

@@ -87,6 +87,18 @@ enum doubt replica_plan_doubt(const struct replica_plan *p, member_number member
     return most;
 }
 
+void replica_plan_inherit(struct replica_plan *p, const struct replica_plan *earlier)
+{
+    const struct entry *entries = (const void *)earlier->entries.p;
+    for (size_t i = 0; i < earlier->entries.n / sizeof *entries; i++) {
+        enum doubt d = replica_plan_doubt(earlier, entries[i].member);
+        struct entry e = {.member = entries[i].member};
+        e.of[CALL_READ].last = d >= DOUBT_ABANDONED ? DOUBT_ABANDONED : DOUBT_READ_LATE;
+        if (d != DOUBT_NONE)
+            buf_put(&p->entries, &e, sizeof e);
+    }
+}
+
 int64_t replica_plan_repair_us(const struct replica_plan *p, member_number member)
 {
     const struct entry *e = find_entry(p, member);

@@ -4,7 +4,8 @@
  *
  * The plan is keyed by member number, so it holds for all keys and ranges of the request, and in
  * every view. It has entries only for members that were slow or have failed, so a healthy read
- * allocates nothing. */
+ * allocates nothing. Where a request has several reads in turn, each inherits the previous one's
+ * doubts. */
 #ifndef SERVER_COORD_REPLICA_PLAN_H
 #define SERVER_COORD_REPLICA_PLAN_H
 
@@ -24,6 +25,7 @@ enum doubt {
     DOUBT_BEHIND,         /* it may lack writes: member_is_behind() */
     DOUBT_MISSED,         /* it is known to, and no hints will bring them */
     DOUBT_STUCK,          /* gossip reports it as stuck */
+    DOUBT_ABANDONED,      /* an earlier read of this request has ended without its response */
     DOUBT_READ_OVERDUE,   /* it still owes this request the response to an overdue read */
     DOUBT_REPAIR_OVERDUE, /* it is still holding up a repair */
     DOUBT_REPAIR_FAILED,  /* a repair has failed there; this holds until the request ends */
@@ -33,14 +35,22 @@ struct replica_plan {
     struct buf entries;
 };
 
-static inline struct replica_plan replica_plan_in(struct arena *a)
-{
-    return (struct replica_plan){buf_in(a)};
-}
-
 static inline bool replica_plan_is_empty(const struct replica_plan *p)
 {
     return p == NULL || p->entries.n == 0;
+}
+
+/* Copies the doubts of an earlier read into an empty plan. They rank a member lower until it has
+ * answered again, but do not rule it out as a substitute. */
+void replica_plan_inherit(struct replica_plan *p, const struct replica_plan *earlier);
+
+/* `earlier` is the plan of the request's previous read, or NULL. */
+static inline void replica_plan_init(struct replica_plan *p, struct arena *a,
+                                     const struct replica_plan *earlier)
+{
+    p->entries = buf_in(a);
+    if (!replica_plan_is_empty(earlier))
+        replica_plan_inherit(p, earlier);
 }
 
 /* A message whose response the request awaits. */

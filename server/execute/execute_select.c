@@ -232,7 +232,8 @@ void execute_select_read(struct request *r, const struct read_command *c,
                                       .arena = &r->arena,
                                       .sender = &r->sender,
                                       .spares = &h->spares,
-                                      .sources = report_sources(r)};
+                                      .sources = report_sources(r),
+                                      .earlier_plan = r->earlier_plan};
     if (c->is_range) {
         read.is_unpaged = r->kind == REQUEST_SELECT && c->find == NULL && select_reads_all(r->run);
         read.has_short_timeout = r->deadline.us - r->started.us < h->limits->range_timeout_us;
@@ -269,6 +270,7 @@ static void retire_read(struct request *r)
     struct read_met met = request_met(r);
     r->met = r->met ? r->met : arena_new(&r->arena, struct read_met);
     *r->met = met;
+    r->earlier_plan = coord_read_plan(r->read);
     if (coord_read_progress(r->read) == COORD_ENDED) {
         coord_read_end(r->read);
     } else {

@@ -62,6 +62,7 @@ static bool go_on(struct request *r, enum coord_progress progress, err_t *err)
                               : select_nearest_next(r->run, *err, &c);
     if (*err != OK || c == NULL)
         return false;
+    r->earlier_plan = coord_read_plan(r->read);
     if (progress == COORD_ENDED)
         coord_read_end(r->read);
     else

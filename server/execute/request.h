@@ -83,6 +83,8 @@ struct request {
     struct kept_read *older_reads; /* decided, but not everything of them is back */
     uint32_t reads_out;            /* reads of which something is out */
     struct read_met *met;          /* NULL, or the most that the earlier reads have met */
+    /* NULL, or the replica plan of the read before `read`. */
+    const struct replica_plan *earlier_plan;
     /* writes */
     struct modify_run *modify;
     struct coord_write write;

@@ -40,7 +40,7 @@ struct scenario {
     enum data data;
     int64_t timestamp, deadline_us;
     int64_t due_us[FLYING_MAX]; /* of each message in w.flying */
-    uint32_t sent;
+    uint32_t sent, sent_in_vain;
 };
 
 static err_t discard(void *ctx, struct bytes result, bool more, bool *want_more)
@@ -74,6 +74,7 @@ static void send_all(struct scenario *s)
     struct world *w = &s->w;
     for (struct message *m; (m = message_pop(&w->out)) != NULL; s->sent++) {
         enum reaction r = reaction_to(s, m);
+        s->sent_in_vain += r >= SILENT;
         s->due_us[w->flying_count] =
             r == SILENT ? s->deadline_us : w->env.now.mono.us + (r == SLOW ? SLOW_US : FAST_US);
         w->flying[w->flying_count++] = m;
@@ -95,8 +96,8 @@ static err_t serve(struct scenario *s, struct message *m)
     return world_serve(&s->w, m);
 }
 
-/* Fires the read's timer or delivers a reply, whichever is due first. */
-static enum coord_progress step(struct scenario *s, struct coord_read *r)
+/* Fires the read's timer or delivers a reply to any read, whichever is due first. */
+static void step(struct scenario *s, struct coord_read *r)
 {
     struct world *w = &s->w;
     struct message_queue reply = {0};
@@ -107,46 +108,53 @@ static enum coord_progress step(struct scenario *s, struct coord_read *r)
         first = s->due_us[i] < s->due_us[first] ? i : first;
     if (coord_read_deadline(r).us < s->due_us[first]) {
         w->env.now.mono = coord_read_deadline(r);
-        return coord_read_tick(r, &w->out);
+        coord_read_tick(r, &w->out);
+        return;
     }
     struct message *m = w->flying[first];
     w->env.now.mono.us = s->due_us[first];
     w->flying[first] = w->flying[--w->flying_count];
     s->due_us[first] = s->due_us[w->flying_count];
     message_reply(&reply, m, serve(s, m));
-    return coord_read_reply(r, message_pop(&reply), &w->out);
+    coord_read_reply(coord_read_of(m), message_pop(&reply), &w->out);
 }
 
-static err_t read_once(struct scenario *s)
+static struct coord_read *start_read(struct scenario *s, const struct replica_plan *earlier)
 {
     static struct sender asker;
     static const struct read_position from;
     static const struct find entries;
     struct world *w = &s->w;
-    struct table view = w->table;
-    view.base = &w->table;
-    struct read_command c =
-        read_command_of_partition(s->shape == LISTING ? &view : &w->table, w->pks, NOW_S);
-    c.keys_count = s->shape == SEVERAL_KEYS ? KEYS : 1;
-    c.is_range = s->shape == RANGE;
-    c.find = s->shape == LISTING ? &entries : NULL;
-    c.start = TOKEN_MIN;
-    c.end = TOKEN_MAX;
-    s->deadline_us = w->env.now.mono.us + TIMEOUT_US;
-    s->sent = 0;
+    struct table *view = arena_new(&w->arena, struct table);
+    struct read_command *c = arena_new(&w->arena, struct read_command);
+    *view = w->table;
+    view->base = &w->table;
+    *c = read_command_of_partition(s->shape == LISTING ? view : &w->table, w->pks, NOW_S);
+    c->keys_count = s->shape == SEVERAL_KEYS ? KEYS : 1;
+    c->is_range = s->shape == RANGE;
+    c->find = s->shape == LISTING ? &entries : NULL;
+    c->start = TOKEN_MIN;
+    c->end = TOKEN_MAX;
     struct coord_read_options o = {.env = &w->env,
                                    .cl = s->cl,
-                                   .command = &c,
+                                   .command = c,
                                    .position = &from,
                                    .sink = {.ctx = w, .consume = discard, .rows_wanted = all_rows},
                                    .deadline = {s->deadline_us},
                                    .arena = &w->arena,
                                    .sender = &asker,
-                                   .spares = &w->spares};
-    struct coord_read *r = coord_read_start(&o, &w->out);
-    while (step(s, r) != COORD_ENDED)
+                                   .spares = &w->spares,
+                                   .earlier_plan = earlier};
+    return coord_read_start(&o, &w->out);
+}
+
+static err_t finish_read(struct scenario *s, struct coord_read *r)
+{
+    while (coord_read_progress(r) != COORD_ENDED) {
+        step(s, r);
         coord_read_check_invariants(r);
-    err_t err = coord_read_err(r, &(struct fail){.arena = &w->arena});
+    }
+    err_t err = coord_read_err(r, &(struct fail){.arena = &s->w.arena});
     coord_read_end(r);
     return err;
 }
@@ -158,6 +166,8 @@ static void prepare(struct scenario *s, uint32_t variant)
     s->shape = variant % SHAPES;
     s->data = variant / SHAPES % DATA_KINDS;
     w->table.options.speculative = policies[variant / SHAPES / DATA_KINDS];
+    s->deadline_us = w->env.now.mono.us + TIMEOUT_US;
+    s->sent = s->sent_in_vain = 0;
     arena_reset(&w->arena);
     latency_free(w->env.latency);
     w->env.latency = latency_new(variant);
@@ -182,7 +192,7 @@ static bool has_enough_healthy(const struct scenario *s)
 static bool behaves_well(struct scenario *s, uint32_t variant)
 {
     prepare(s, variant);
-    err_t err = read_once(s);
+    err_t err = finish_read(s, start_read(s, NULL));
     if ((err == OK || !has_enough_healthy(s)) &&
         s->sent <= MESSAGES_PER_REPLICA_MAX * s->w.nodes_count)
         return true;
@@ -195,23 +205,28 @@ static bool behaves_well(struct scenario *s, uint32_t variant)
     return false;
 }
 
+static void set_up(struct scenario *s, uint32_t replicas, uint16_t cl)
+{
+    uint64_t seed = 0;
+    for (world_init(&s->w, seed); s->w.nodes_count != replicas || s->w.ks.replication.dcs_count;
+         world_init(&s->w, ++seed))
+        world_free(&s->w);
+    for (uint32_t i = 0; i < replicas; i++)
+        s->w.members[i].features = FEATURES_KNOWN;
+    s->w.ks.replication.factor = (int32_t)replicas;
+    s->w.uncut = true;
+    s->cl = cl;
+    world_set_view(&s->w, 6);
+}
+
 /* Without all_variants, only the combinations that must succeed are read, in one variant each. */
 static void try_all(uint32_t replicas, uint16_t cl, bool all_variants)
 {
     static struct scenario s;
     uint32_t combinations = 1, failures = 0;
-    uint64_t seed = 0;
-    for (world_init(&s.w, seed); s.w.nodes_count != replicas || s.w.ks.replication.dcs_count;
-         world_init(&s.w, ++seed))
-        world_free(&s.w);
-    for (uint32_t i = 0; i < replicas; i++) {
-        s.w.members[i].features = FEATURES_KNOWN;
+    set_up(&s, replicas, cl);
+    for (uint32_t i = 0; i < replicas; i++)
         combinations *= BEHAVIOURS;
-    }
-    s.w.ks.replication.factor = (int32_t)replicas;
-    s.w.uncut = true;
-    s.cl = cl;
-    world_set_view(&s.w, 6);
     for (uint32_t n = 0; n < combinations; n++) {
         for (uint32_t i = 0, digits = n; i < replicas; i++, digits /= BEHAVIOURS)
             s.replicas[i] = behaviours[digits % BEHAVIOURS];
@@ -242,10 +257,64 @@ static void quorum_of_five(void **state)
     try_all(5, CL_QUORUM, false);
 }
 
+enum { READS_IN_TURN = 8, NO_NODE = NODES_MAX };
+
+static void break_only(struct scenario *s, uint32_t node, enum reaction r)
+{
+    for (uint32_t i = 0; i < s->w.nodes_count; i++)
+        s->replicas[i] = i == node ? (struct behaviour){r, r} : (struct behaviour){FAST, FAST};
+}
+
+/* Runs the reads of one request, each until it is decided. From the middle on, the node `later` is
+ * the broken one, unless that is NO_NODE. Returns how many reads have asked a broken node. */
+static uint32_t read_in_turn(struct scenario *s, uint32_t later, enum reaction r)
+{
+    struct coord_read *reads[READS_IN_TURN];
+    uint32_t count = 0;
+    latency_free(s->w.env.latency); /* the snitch would send probes, and remember too */
+    s->w.env.latency = NULL;
+    for (int i = 0; i < READS_IN_TURN; i++) {
+        if (i == READS_IN_TURN / 2 && later != NO_NODE)
+            break_only(s, later, r);
+        s->sent_in_vain = 0;
+        reads[i] = start_read(s, i ? coord_read_plan(reads[i - 1]) : NULL);
+        while (coord_read_progress(reads[i]) == COORD_WAIT) {
+            step(s, reads[i]);
+            coord_read_check_invariants(reads[i]);
+        }
+        send_all(s);
+        count += s->sent_in_vain > 0;
+    }
+    assert_true(s->w.env.now.mono.us < s->deadline_us);
+    for (int i = 0; i < READS_IN_TURN; i++)
+        assert_int_equal(finish_read(s, reads[i]), OK);
+    return count;
+}
+
+/* A request asks a broken node in one of its reads only. It returns to that node if another one
+ * breaks in its place. */
+static void reads_in_turn_remember(void **state)
+{
+    (void)state;
+    static struct scenario s;
+    set_up(&s, 3, CL_QUORUM);
+    for (enum shape shape = 0; shape < SHAPES; shape++)
+        for (enum reaction r = SILENT; r <= FAILING; r++)
+            for (uint32_t node = 0; node < 3; node++) {
+                prepare(&s, shape);
+                break_only(&s, node, r);
+                assert_in_range(read_in_turn(&s, NO_NODE, r), 0, 1);
+                prepare(&s, shape);
+                assert_in_range(read_in_turn(&s, (node + 1) % 3, r), 1, 2);
+            }
+    world_free(&s.w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(one_of_three),
                                        cmocka_unit_test(quorum_of_three),
-                                       cmocka_unit_test(quorum_of_five)};
+                                       cmocka_unit_test(quorum_of_five),
+                                       cmocka_unit_test(reads_in_turn_remember)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
