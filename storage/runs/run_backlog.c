@@ -4,8 +4,9 @@
  * A table's *backlog* is 1000 when its runs hold twice the bytes that make a sweep due, not
  * counting those that are being swept, or when they are four times as many as a compaction takes.
  * From there on the throttle limits writes to a little over the store's recent rate, divided by the
- * square of the backlog's growth. It is off while jobs are paused or fail, since waiting would not
- * help then.
+ * square of the backlog's growth. When a table's list is nearly full, writes wait for the next
+ * compaction, which takes far less time than a flush into the level would. The throttle is off
+ * while jobs are paused or fail, since waiting would not help then.
  *
  * Only as many stores of a node sweep at a time as it has merge threads. That evens the load, lets
  * whole files go, and keeps what is read ahead within memory. Stores that wait bid with their
@@ -19,6 +20,8 @@ enum {
     BACKLOG_THROTTLED = 1000,
     /* A sweep joins the spans at which a run is void, if they have become so many. */
     VOID_SPANS_MAX = 4096,
+    /* The frozen and the active memtable each need a place in the list. */
+    RUNS_TO_STOP_WRITES = RUNS_MAX - 2,
     /* A bid that is not repeated expires after this time. */
     BID_S = 2,
     BYTES_PER_S_MIN = 128 << 10,
@@ -137,19 +140,22 @@ static bool crosses_sweep(const struct store *s, const struct table *t, const st
 {
     for (size_t i = 0; i < s->runs.sweeps_count; i++) {
         const struct sweep *w = s->runs.sweeps[i];
-        if (is_of(w, t) && first->last <= w->last && (w->is_whole || w->last < last->last))
+        if (is_of(w, t) && first->last <= w->last && w->last < last->last)
             return true;
     }
     return false;
 }
 
-/* Takes the cheapest neighbors of similar size; among many runs, the cheapest of any size. The
- * output lacks corrections where an input does, which would slow down a repair that sees it. */
+/* Takes the cheapest neighbors of similar size. The output lacks corrections where an input does,
+ * which would slow down a repair that sees it. Runs that are being swept will soon be gone.
+ *
+ * Among many runs it takes the cheapest of any kind. Otherwise a long sweep could hold nearly all
+ * places in the list, and the flushes, which must then write the level, would starve that sweep. */
 size_t runs_to_compact(const struct store *s, const struct table *t, const struct run_list *l,
                        size_t *first)
 {
     size_t fan_in = s->options.runs ? s->options.runs->fan_in : SIZE_MAX;
-    uint64_t least = UINT64_MAX;
+    uint64_t least = UINT64_MAX, swept = runs_being_swept(s, t);
     for (size_t at = 0; l->count - at >= fan_in; at++) {
         const struct run *r = &l->runs[at];
         uint64_t bytes = 0, largest = 0;
@@ -159,7 +165,7 @@ size_t runs_to_compact(const struct store *s, const struct table *t, const struc
             largest = own > largest ? own : largest;
         }
         bool are_similar = 2 * largest * fan_in <= 3 * bytes;
-        bool is_welcome = are_similar && !runs_cross_pin(s, r, r + fan_in - 1);
+        bool is_welcome = are_similar && r->last > swept && !runs_cross_pin(s, r, r + fan_in - 1);
         if ((is_welcome || l->count >= 3 * fan_in) && bytes < least &&
             !crosses_sweep(s, t, r, r + fan_in - 1)) {
             least = bytes;
@@ -227,11 +233,13 @@ void runs_judge_backlog(struct store *s, struct mono_us now)
     bool was_on = x->is_on;
     measure_writes(x, s->runs.totals.flushed_bytes, now);
     x->backlog = 0;
+    x->awaits_compaction = false;
     for (size_t i = 0; s->options.runs && i < s->tables.runs.count; i++) {
         const struct run_list *l = &s->tables.runs.items[i];
         const struct table *t = store_table_of_runs(s, l);
         uint64_t backlog = t && !store_runs_are_paused(s, t) ? backlog_of(s, t, l) : 0;
         x->backlog = backlog > x->backlog ? backlog : x->backlog;
+        x->awaits_compaction |= backlog && l->count >= RUNS_TO_STOP_WRITES && s->runs.compaction;
     }
     x->must_hurry = x->backlog >= BACKLOG_HURRY ||
                     (s->options.runs && highest_bid(s->options.runs, now) >= BACKLOG_HURRY);
@@ -252,7 +260,8 @@ void runs_give_credit(struct store *s, struct mono_us now)
     int64_t most = x->credit_bytes_max = (int64_t)(bytes_per_us * CREDIT_US_MAX);
     if (given <= 0)
         return;
-    x->credit_bytes = x->credit_bytes + given < most ? x->credit_bytes + given : most;
+    if (!x->awaits_compaction)
+        x->credit_bytes = x->credit_bytes + given < most ? x->credit_bytes + given : most;
     x->credited = now;
 }
 

@@ -27,6 +27,28 @@ static void test_tiers(void **state)
     bench_free(b);
 }
 
+/* Few runs are left to the sweep. Many would leave no place for the runs of later flushes. */
+static void test_many_runs_are_compacted_during_their_sweep(void **state)
+{
+    (void)state;
+    for (int64_t count = 23; count <= 24; count++) {
+        struct bench *b = bench_new(usual());
+        for (int64_t i = 1; i < count; i++)
+            put_run(b, 0, KEYS, 1 + i);
+        delete_rows(b, 0, KEYS / 2, 100);
+        node_flush(&b->node);
+        uint64_t ticket = store_sweep_ask(b->node.store, table_of(b), NULL);
+        while (store_sweep_is_pending(b->node.store, ticket)) {
+            assert_true(node_run_job(&b->node));
+            assert_rows(b, 0, KEYS / 2, NO_ROW);
+            assert_rows(b, KEYS / 2, KEYS, count);
+        }
+        assert_int_equal(runs_of(b).compactions, count == 24);
+        assert_int_equal(runs_of(b).count + run_files(b), 0);
+        bench_free(b);
+    }
+}
+
 /* Returns how many writes are taken in a second. */
 static size_t writes_taken(struct bench *b)
 {
@@ -74,6 +96,14 @@ static void test_writes_slow_down_after_the_warning(void **state)
     }
     assert_in_range(warned_at, 20, 30);
     assert_true(before < 250 && steps >= 5);
+    /* The last places are kept for the memtables, until a compaction has freed others. */
+    assert_true(writes_taken(b) > 100);
+    node_flush(&b->node);
+    look_for_jobs(b);
+    assert_in_range(writes_taken(b), 0, 20);
+    while (runs_of(b).count == RUNS_MAX - 2)
+        assert_true(node_run_job(&b->node));
+    assert_true(writes_taken(b) > 100);
     run_all_jobs(b);
     assert_int_equal(writes_taken(b), 2000);
     bench_free(b);
@@ -270,6 +300,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_tiers),
+        cmocka_unit_test(test_many_runs_are_compacted_during_their_sweep),
         cmocka_unit_test(test_writes_slow_down_after_the_warning),
         cmocka_unit_test(test_paused),
         cmocka_unit_test(test_stop),
