@@ -55,6 +55,12 @@ static void add(const struct control *c, const struct member *m, struct shown_me
         o->tokens = known->tokens;
         o->tokens_count = known->tokens_count;
     }
+    if (is_own(c, &m->host_id)) {
+        o->m.up = gossip_is_enabled(control_gossip(c));
+        o->has_left = control_has_left(c);
+    }
+    if (o->has_left) /* its metadata ends before that change does */
+        return;
     o->joins = x && x->member == m->number && !change_counts_before(&s->changes, m->number);
     o->moves = x && x->kind == CHANGE_MOVE;
     o->leaves = x && x->member == m->number && !o->joins && !o->moves;
@@ -62,8 +68,6 @@ static void add(const struct control *c, const struct member *m, struct shown_me
                 (owed_has(&s->missed, &m->host_id) ||
                  (!m->up && change_passes_over(&s->changes.passed, m->number)));
     o->owns = o->joins ? -1 : 0;
-    if (is_own(c, &m->host_id))
-        o->m.up = gossip_is_enabled(control_gossip(c));
 }
 
 static bool has(const struct shown_member *all, uint32_t count, member_number number)
@@ -157,7 +161,11 @@ const struct shown_member *member_self(const struct control *c, struct arena *a)
 
 const char *member_state(const struct shown_member *m)
 {
-    return m->joins ? "JOINING" : m->leaves ? "LEAVING" : m->moves ? "MOVING" : "NORMAL";
+    return m->has_left ? "LEFT"
+           : m->joins  ? "JOINING"
+           : m->leaves ? "LEAVING"
+           : m->moves  ? "MOVING"
+                       : "NORMAL";
 }
 
 /* Returns 0 if the member has not announced its load. */

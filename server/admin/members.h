@@ -15,6 +15,8 @@ struct shown_member {
     bool joins, leaves, moves;
     /* It was down when it was to get ranges, and has not got them since. */
     bool missed;
+    /* It is this node, and was decommissioned. None of the above is set then. */
+    bool has_left;
     /* Which part of the replicas it is, or 0 … 1 of the primary ranges. Negative: it owns nothing
      * yet. */
     double owns;
@@ -34,7 +36,7 @@ static inline bool member_is_changing(const struct shown_member *m)
     return m->joins || m->leaves || m->moves || m->missed;
 }
 
-/* Returns "JOINING", "LEAVING", "MOVING" or "NORMAL". */
+/* Returns "JOINING", "LEAVING", "LEFT", "MOVING" or "NORMAL". */
 const char *member_state(const struct shown_member *m);
 
 /* Returns about how many bytes come from that member with such a part of the token space, summed

@@ -151,7 +151,7 @@ static void put_ring_row(struct nodetool *n, const struct ring_widths *widths,
                          const struct ring_row *r)
 {
     static const char *const states[][2] = {
-        {"NORMAL", "Normal"}, {"LEAVING", "Leaving"}, {"JOINING", "Joining"}, {"MOVING", "Moving"}};
+        {"LEAVING", "Leaving"}, {"LEFT", "Left"}, {"JOINING", "Joining"}, {"MOVING", "Moving"}};
     const char *state = json_text(r->node, "state"), *shown = "Normal";
     for (size_t i = 0; i < 4; i++)
         if (strcmp(state, states[i][0]) == 0)

@@ -43,8 +43,7 @@ static json_t *member_json(const struct admin *a, const struct shown_member *x)
         !self && common_time_behind_us(control_time(a->control), a->now.mono, m->internode, &us);
     bool since = !m->up && m->down_since.us;
     struct buf progress = {0};
-    bool has_left = self && control_has_left(a->control);
-    if (member_is_changing(x) && !has_left)
+    if (member_is_changing(x))
         member_progress(a->control, x, &progress, NULL);
     json_t *o = json_pack(
         "{s:o,s:o,s:o,s:o,s:b,s:b,s:o,s:f,s:o,s:i,s:b,s:s,s:o}", "host_id",
@@ -56,7 +55,7 @@ static json_t *member_json(const struct admin *a, const struct shown_member *x)
         "schema_agrees",
         (int)(self ||
               uuid_equal(&m->schema_version, view_schema_version(control_view(a->control)))),
-        "state", has_left ? "LEFT" : member_state(x), "progress", json_of(buf_bytes(&progress)));
+        "state", member_state(x), "progress", json_of(buf_bytes(&progress)));
     double done = member_fraction_done(a->control, x);
     json_object_set_new(o, "fraction", done < 0 ? json_null() : json_real(done));
     buf_free(&progress);
