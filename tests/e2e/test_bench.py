@@ -80,15 +80,28 @@ def test_large_in_small(tmp_path):
     assert 'bytes written to disk a row' in done.stdout
 
 
-@pytest.mark.long
-def test_scaled_down_in_small(tmp_path):
-    done = subprocess.run(command(tmp_path, '--large', '--scaled-down', '--rows', '50000',
-                                  '--seconds', '1', '--minutes', '0.05', only='helenus-periodic'),
+def scaled_down(tmp_path, *arguments):
+    done = subprocess.run(command(tmp_path, '--large', '--scaled-down', *arguments,
+                                  only='helenus-periodic'),
                           capture_output=True, text=True, timeout=280)
     if '--scaled-down needs root' in done.stderr:
         pytest.skip(done.stderr)
+    assert (tmp_path / 'result.json').exists(), done.stdout + done.stderr
+    return done, json.loads((tmp_path / 'result.json').read_text())['results']
+
+
+@pytest.mark.long
+def test_ttl_disk_fails_if_the_server_misses_its_rate(tmp_path):
+    done, results = scaled_down(tmp_path, '--workload', 'ttl-disk', '--rows', '20000000',
+                                '--minutes', '0.1')
+    assert done.returncode == 1 and results == []
+    assert 'needs 20,000,000 rows a second' in done.stderr
+
+
+@pytest.mark.long
+def test_scaled_down_in_small(tmp_path):
+    done, results = scaled_down(tmp_path, '--rows', '50000', '--seconds', '1', '--minutes', '0.3')
     assert done.returncode == 0, done.stdout + done.stderr
-    results = json.loads((tmp_path / 'result.json').read_text())['results']
     assert [r['workload'] for r in results] == [
         'reads', 'missing', 'overwrites', 'inserts', 'lwt', 'lwt-upd', 'series', 'index',
         'index-upd', 'view', 'view-upd', 'ttl', 'ttl-disk']

@@ -78,6 +78,7 @@ class Bench:
         self.loads: list[Load] = []
         self.foreign_s = self.measured_s = 0.0  # CPU of other processes, and in what time
         self.results: list[dict[str, Any]] = []
+        self.unmeasured: list[str] = []  # why results are missing; the run fails at its end
         self.warm_ups: list[dict[str, Any]] = []
         default = ["helenus-durable"] if options.dynamodb else ["helenus", "cassandra"]
         self.wanted = set(options.only or default)

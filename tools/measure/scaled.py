@@ -30,6 +30,7 @@ PARTITIONS_OF_SERIES = 40_000
 POINTS_MAX = 10_000_000  # more than a phase can add to a series
 LIFETIMES = 6  # how many TTLs fit into --minutes
 SAMPLES_OF_LIFETIME = 100
+SHARE_OF_RATE_MIN = 0.98  # with less, the live data is not what the rate implies
 OF_PLAIN_TABLE = ("reads", "missing", "overwrites", "inserts", "lwt")
 WORKLOADS = (*OF_PLAIN_TABLE, "series", "index", "view", "ttl", "ttl-disk")
 SCHEMAS = {
@@ -244,12 +245,25 @@ class ScaledDown:
         partitions = min(PARTITIONS_OF_SERIES, self.rows // 2)
         return "--keys", partitions, "--rows", POINTS_MAX, "--distribution"
 
+    def steady_rate(self) -> int:
+        """As many points in each lifetime as there are --rows."""
+        return self.rows // self.lifetime_s()
+
+    def kept_rate(self, title: str, found: dict[str, Any]) -> bool:
+        if found["operations_per_s"] >= SHARE_OF_RATE_MIN * self.steady_rate():
+            return True
+        self.bench.unmeasured.append(
+            f"ttl-disk of {title} needs {self.steady_rate():,} rows a second, and got "
+            f"{found['operations_per_s']:,.0f}: give fewer --rows or more --minutes"
+        )
+        return False
+
     def write_paced(self, server: Server, ttl_s: int, for_s: int) -> Load:
-        """Begins to write a new table, as many points in each lifetime as there are --rows."""
+        """Begins to write a new table at the steady rate."""
         self.end(server)
         server.restart(self.limit(server), max(1, self.rows // ROWS_OF_MEMTABLE_MIB), shards=1)
         table = (*self.shape_of_expiring(), "series", "--with", options_of_expiring(server, ttl_s))
-        pace = ("--rate", self.rows // self.lifetime_s(), "--duration", f"{for_s}s")
+        pace = ("--rate", self.steady_rate(), "--duration", f"{for_s}s")
         return self.bench.begin(server, "write", 128, *PATIENT, *table, *pace)
 
     def watch_expiring(self, server: Server, title: str) -> None:
@@ -258,6 +272,8 @@ class ScaledDown:
         say(f"{title}: ttl-disk.")
         ttl_s = self.lifetime_s()
         found = self.bench.end(self.write_paced(server, 7 * 24 * 3600, ttl_s))
+        if not self.kept_rate(title, found):
+            return
         server.settle()
         wait_for_compactions(server)
         point_bytes = file_bytes(server) / found["operations"]
@@ -268,6 +284,8 @@ class ScaledDown:
             time.sleep(ttl_s / SAMPLES_OF_LIFETIME)
             sizes.append(file_bytes(server))
         found = self.bench.end(load)
+        if not self.kept_rate(title, found):
+            return
         live_bytes = point_bytes * found["operations_per_s"] * ttl_s
         self.record(
             {
@@ -280,7 +298,6 @@ class ScaledDown:
                 "peak_ratio": max(sizes) / live_bytes,
             }
         )
-        self.end(server)
 
     def write_expiring(self, server: Server, title: str) -> None:
         """The first lifetime is not counted, so that points expire as fast as they arrive."""
@@ -338,6 +355,7 @@ class ScaledDown:
                 self.write_expiring(server, title)
             if "ttl-disk" in self.wanted:
                 self.watch_expiring(server, title)
+                self.end(server)
         return "\n".join(line for r in self.bench.results for line in lines_of(r))
 
 
