@@ -171,6 +171,7 @@ err_t store_write_as(struct store *s, struct bytes mutation, struct write_option
         is_too_large(s, mutation))
         return ERR_INVALID;
     TRY(admit(s, mutation, how.class, store_is_backlogged(s)));
+    throttle->written_bytes += mutation.n;
     if (__builtin_expect(throttle->is_on, 0))
         throttle->credit_bytes -= (int64_t)mutation.n;
     TRY(apply_mutation(s, mutation, &how, log ? s->seq + 1 : 0, loss));

@@ -26,6 +26,7 @@ enum {
     BID_S = 2,
     BYTES_PER_S_MIN = 128 << 10,
     CREDIT_US_MAX = 100 * 1000,
+    MEASURE_US_MIN = 1000 * 1000,
     /* A level is fragmented if sweeps write less than this at once, on average. */
     STRETCH_BYTES_MIN = 64 << 10,
     /* A copy of the file costs as much as one sweep of all of it. Where it does not help, it still
@@ -213,16 +214,16 @@ void store_forget_fragmentation(struct store *s)
 
 /* --- The throttle ----------------------------------------------------------------------------- */
 
-/* Measures the rate from one flush to the next. Pauses between bursts lower it only slowly. */
-static void measure_writes(struct run_throttle *x, uint64_t flushed_bytes, struct mono_us now)
+/* Measures the rate of the writes themselves, because flushes that have waited follow each other
+ * much faster. Pauses between bursts lower it only slowly. */
+static void measure_writes(struct run_throttle *x, struct mono_us now)
 {
-    if (flushed_bytes == x->flushed_bytes || now.us <= x->measured.us)
+    if (x->written_bytes == 0 || now.us - x->measured.us < MEASURE_US_MIN)
         return;
-    uint64_t rate = (flushed_bytes - x->flushed_bytes) * 1000 /
-                    ((uint64_t)(now.us - x->measured.us) / 1000 + 1);
+    uint64_t rate = x->written_bytes * 1000 / ((uint64_t)(now.us - x->measured.us) / 1000);
     uint64_t before = x->is_on ? x->bytes_per_s : x->bytes_per_s - x->bytes_per_s / 8;
     x->bytes_per_s = x->measured.us && rate > before ? rate : before;
-    x->flushed_bytes = flushed_bytes;
+    x->written_bytes = 0;
     x->measured = now;
 }
 
@@ -231,7 +232,7 @@ void runs_judge_backlog(struct store *s, struct mono_us now)
     struct run_throttle *x = &s->runs.throttle;
     bool has_work = s->runs.sweeps_count || s->runs.compaction || x->waits_to_sweep;
     bool was_on = x->is_on;
-    measure_writes(x, s->runs.totals.flushed_bytes, now);
+    measure_writes(x, now);
     x->backlog = 0;
     x->awaits_compaction = false;
     for (size_t i = 0; s->options.runs && i < s->tables.runs.count; i++) {

@@ -110,8 +110,8 @@ struct store_runs {
         int64_t credit_bytes, credit_bytes_max;
         /* How fast the store has been written lately, at most. */
         uint64_t bytes_per_s;
-        /* totals.flushed_bytes at the time `measured`. */
-        uint64_t flushed_bytes;
+        /* Of the mutations since the time `measured`. */
+        uint64_t written_bytes;
         struct mono_us measured, credited;
     } throttle;
     /* See runs_note_swept(). */

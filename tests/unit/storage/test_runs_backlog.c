@@ -109,6 +109,25 @@ static void test_writes_slow_down_after_the_warning(void **state)
     bench_free(b);
 }
 
+/* Two memtables that have waited are flushed within a millisecond. */
+static void test_the_throttle_follows_writes_and_not_flushes(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(usual());
+    while (runs_of(b).count < 40) {
+        writes_taken(b);
+        node_flush(&b->node);
+        look_for_jobs(b);
+        if (runs_of(b).count != 30)
+            continue;
+        b->node.now.mono.us += 1000;
+        put_run(b, 0, KEYS, 2);
+        look_for_jobs(b);
+    }
+    assert_in_range(writes_taken(b), 100, 500);
+    bench_free(b);
+}
+
 /* Waiting would not help, so writes go on, at last into the level. */
 static void test_paused(void **state)
 {
@@ -300,6 +319,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_tiers),
+        cmocka_unit_test(test_the_throttle_follows_writes_and_not_flushes),
         cmocka_unit_test(test_many_runs_are_compacted_during_their_sweep),
         cmocka_unit_test(test_writes_slow_down_after_the_warning),
         cmocka_unit_test(test_paused),
