@@ -312,9 +312,8 @@ static void reads_in_turn_remember(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(one_of_three),
-                                       cmocka_unit_test(quorum_of_three),
-                                       cmocka_unit_test(quorum_of_five),
-                                       cmocka_unit_test(reads_in_turn_remember)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(one_of_three), cmocka_unit_test(quorum_of_three),
+        cmocka_unit_test(quorum_of_five), cmocka_unit_test(reads_in_turn_remember)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
