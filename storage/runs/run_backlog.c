@@ -4,9 +4,8 @@
  * A table's *backlog* is 1000 when its runs hold twice the bytes that make a sweep due, not
  * counting those that are being swept, or when they are four times as many as a compaction takes.
  * From there on the throttle limits writes to a little over the store's recent rate, divided by the
- * square of the backlog's growth. When a table's list is nearly full, writes wait for the next
- * compaction, which takes far less time than a flush into the level would. The throttle is off
- * while jobs are paused or fail, since waiting would not help then.
+ * square of the backlog's growth. It is off while jobs are paused or fail, since waiting would not
+ * help then.
  *
  * Only as many stores of a node sweep at a time as it has merge threads. That evens the load, lets
  * whole files go, and keeps what is read ahead within memory. Stores that wait bid with their
@@ -20,8 +19,6 @@ enum {
     BACKLOG_THROTTLED = 1000,
     /* A sweep joins the spans at which a run is void, if they have become so many. */
     VOID_SPANS_MAX = 4096,
-    /* The frozen and the active memtable each need a place in the list. */
-    RUNS_TO_STOP_WRITES = RUNS_MAX - 2,
     /* A bid that is not repeated expires after this time. */
     BID_S = 2,
     BYTES_PER_S_MIN = 128 << 10,
@@ -234,13 +231,11 @@ void runs_judge_backlog(struct store *s, struct mono_us now)
     bool was_on = x->is_on;
     measure_writes(x, now);
     x->backlog = 0;
-    x->awaits_compaction = false;
     for (size_t i = 0; s->options.runs && i < s->tables.runs.count; i++) {
         const struct run_list *l = &s->tables.runs.items[i];
         const struct table *t = store_table_of_runs(s, l);
         uint64_t backlog = t && !store_runs_are_paused(s, t) ? backlog_of(s, t, l) : 0;
         x->backlog = backlog > x->backlog ? backlog : x->backlog;
-        x->awaits_compaction |= backlog && l->count >= RUNS_TO_STOP_WRITES && s->runs.compaction;
     }
     x->must_hurry = x->backlog >= BACKLOG_HURRY ||
                     (s->options.runs && highest_bid(s->options.runs, now) >= BACKLOG_HURRY);
@@ -261,8 +256,7 @@ void runs_give_credit(struct store *s, struct mono_us now)
     int64_t most = x->credit_bytes_max = (int64_t)(bytes_per_us * CREDIT_US_MAX);
     if (given <= 0)
         return;
-    if (!x->awaits_compaction)
-        x->credit_bytes = x->credit_bytes + given < most ? x->credit_bytes + given : most;
+    x->credit_bytes = x->credit_bytes + given < most ? x->credit_bytes + given : most;
     x->credited = now;
 }
 

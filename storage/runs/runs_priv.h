@@ -105,8 +105,6 @@ struct store_runs {
         /* True if the backlog of this store, or of one that waits for its turn, has begun to
          * grow. */
         bool must_hurry;
-        /* True if writes get no credit, because a table has nearly RUNS_MAX runs. */
-        bool awaits_compaction;
         int64_t credit_bytes, credit_bytes_max;
         /* How fast the store has been written lately, at most. */
         uint64_t bytes_per_s;

@@ -96,14 +96,6 @@ static void test_writes_slow_down_after_the_warning(void **state)
     }
     assert_in_range(warned_at, 20, 30);
     assert_true(before < 250 && steps >= 5);
-    /* The last places are kept for the memtables, until a compaction has freed others. */
-    assert_true(writes_taken(b) > 100);
-    node_flush(&b->node);
-    look_for_jobs(b);
-    assert_in_range(writes_taken(b), 0, 20);
-    while (runs_of(b).count == RUNS_MAX - 2)
-        assert_true(node_run_job(&b->node));
-    assert_true(writes_taken(b) > 100);
     run_all_jobs(b);
     assert_int_equal(writes_taken(b), 2000);
     bench_free(b);
