@@ -18,6 +18,15 @@ static const struct table *find_table(const struct store *s, const struct uuid *
     return *list ? t : NULL;
 }
 
+/* False if a file could not be opened, and perhaps can later. */
+static bool files_are_known(const struct run_list *l)
+{
+    for (size_t i = 0; i < l->count; i++)
+        if (l->runs[i].file->err == ERR_IO)
+            return false;
+    return true;
+}
+
 /* --- Sweeps ----------------------------------------------------------------------------------- */
 
 static bool counts_as_sweeping(const struct sweep *w)
@@ -160,9 +169,20 @@ void store_runs_note_covered(struct store *s, const struct table *t, struct toke
 
 /* --- The compaction --------------------------------------------------------------------------- */
 
-static void add_compaction(struct store *s, const struct table *t, const struct run_list *l)
+/* A store has one compaction at a time, so one that could not advance would block all tables. */
+static bool can_compact(const struct store *s, const struct table *t, const struct run_list *l)
 {
-    size_t first, count = runs_to_compact(s, t, l, &first);
+    return t && files_are_known(l) && !store_runs_are_paused(s, t);
+}
+
+/* Sets *out only if the table has a compaction to do. */
+static bool plan_compaction(const struct store *s, const struct run_list *l,
+                            struct run_compaction *out)
+{
+    const struct table *t = store_table_of_runs(s, l);
+    size_t first, count = can_compact(s, t, l) ? runs_to_compact(s, t, l, &first) : 0;
+    if (count == 0)
+        return false;
     struct run_compaction c = {.table_id = t->id,
                                .incarnation = t->incarnation,
                                .reported = TOKEN_MIN,
@@ -170,15 +190,31 @@ static void add_compaction(struct store *s, const struct table *t, const struct 
     for (size_t i = 0; i < count; i++) {
         const struct run *r = &l->runs[first + i];
         if (run_file_is_damaged(r->file))
-            return;
+            return false;
         c.bytes += r->content.blocks.entry_bytes;
         c.partitions += r->partitions;
         c.file_bytes += r->identity.bytes;
     }
-    if (count == 0 || (s->options.room && room_spare_bytes(s->options.room) < 2 * c.file_bytes))
-        return;
+    if (s->options.room && room_spare_bytes(s->options.room) < 2 * c.file_bytes)
+        return false;
     c.first = c.writer.run.first = l->runs[first].first;
     c.last = c.writer.run.last = l->runs[first + count - 1].last;
+    *out = c;
+    return true;
+}
+
+/* The table with the most runs goes first. */
+static void add_compaction(struct store *s)
+{
+    struct run_compaction c = {0};
+    size_t most = 0;
+    for (size_t i = 0; i < s->tables.runs.count; i++) {
+        const struct run_list *l = &s->tables.runs.items[i];
+        if (l->count > most && plan_compaction(s, l, &c))
+            most = l->count;
+    }
+    if (most == 0)
+        return;
     s->runs.compaction = xmalloc(sizeof c);
     *s->runs.compaction = c;
 }
@@ -221,11 +257,11 @@ static bool has_summed(const struct store *s, const struct sweep *w, const struc
 
 static void remove_finished(struct store *s)
 {
-    struct run_list *l;
+    struct run_list *l = NULL;
     const struct run_compaction *c = s->runs.compaction;
+    const struct table *compacted = c ? find_table(s, &c->table_id, c->incarnation, &l) : NULL;
     s->runs.totals.aborted += c && c->is_cancelled;
-    if (c && (c->is_cancelled || !find_table(s, &c->table_id, c->incarnation, &l) ||
-              !has_inputs(l, &c->writer.run)))
+    if (c && (c->is_cancelled || !can_compact(s, compacted, l) || !has_inputs(l, &c->writer.run)))
         remove_compaction(s);
     for (size_t i = s->runs.sweeps_count; i-- > 0;) {
         const struct sweep *w = s->runs.sweeps[i];
@@ -268,12 +304,11 @@ static void add_due(struct store *s, struct now now)
     for (size_t i = 0; i < s->tables.runs.count; i++) {
         const struct run_list *l = &s->tables.runs.items[i];
         const struct table *t = store_table_of_runs(s, l);
-        if (t == NULL || store_runs_are_paused(s, t))
-            continue;
-        add_due_sweep(s, t, l, now);
-        if (s->runs.compaction == NULL && s->runs.retired.count == 0)
-            add_compaction(s, t, l);
+        if (t && !store_runs_are_paused(s, t))
+            add_due_sweep(s, t, l, now);
     }
+    if (s->runs.compaction == NULL && s->runs.retired.count == 0)
+        add_compaction(s);
 }
 
 /* --- Jobs ------------------------------------------------------------------------------------- */
@@ -315,15 +350,6 @@ static uint64_t block_gap(const struct store *s, const struct table *t, const st
     }
     bool is_each_apart = t->ck_count == 0 || t->base; /* else a partition's rows lie together */
     return blocks / ((is_each_apart || rows < spread ? rows : spread) + 1);
-}
-
-/* False if a file could not be opened, and perhaps can later. */
-static bool files_are_known(const struct run_list *l)
-{
-    for (size_t i = 0; i < l->count; i++)
-        if (l->runs[i].file->err == ERR_IO)
-            return false;
-    return true;
 }
 
 /* A sweep that rewrites the level anyway saves the walk from doing so again. It must look at all
@@ -381,7 +407,7 @@ static struct run_job *begin_compaction(struct store *s, bool may_write, bool *w
     struct run_list *l;
     const struct run_compaction *c = s->runs.compaction;
     const struct table *t = c ? find_table(s, &c->table_id, c->incarnation, &l) : NULL;
-    if (t == NULL || !files_are_known(l) || store_runs_are_paused(s, t))
+    if (t == NULL)
         return NULL;
     *waits |= c->is_written && !may_write;
     if (c->is_written && !may_write)

@@ -49,6 +49,37 @@ static void test_many_runs_are_compacted_during_their_sweep(void **state)
     }
 }
 
+static const struct table *compacted_table(struct bench *b)
+{
+    struct run_task task;
+    size_t i = 0;
+    assert_true(store_next_run_task(b->node.store, &i, &task) && !task.is_sweep);
+    return task.table;
+}
+
+/* The table with the most runs gets the compaction, and loses it when it is paused. */
+static void test_tables_share_the_compaction(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(usual());
+    node_table(&b->node, "other", NULL, NULL);
+    const struct table *other = node_find(&b->node, "other");
+    for (int64_t i = 0; i < 11; i++) {
+        for (size_t key = 0; key < KEYS; key++)
+            put_simple(&b->node, other, bytes_str(b->keys[key]), bytes_str("c"), 1 + i,
+                       bytes_str("v"));
+        put_run(b, 0, i < 8 ? KEYS : 0, 2 + i);
+    }
+    assert_true(node_run_job(&b->node));
+    assert_ptr_equal(compacted_table(b), other);
+    store_runs_pause(b->node.store, other, true);
+    run_all_jobs(b);
+    assert_int_equal(store_run_stats(b->node.store, table_of(b)).count, 1);
+    assert_int_equal(store_run_stats(b->node.store, other).count, 10);
+    assert_int_equal(run_files(b), 11);
+    bench_free(b);
+}
+
 /* Returns how many writes are taken in a second. */
 static size_t writes_taken(struct bench *b)
 {
@@ -311,6 +342,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_tiers),
+        cmocka_unit_test(test_tables_share_the_compaction),
         cmocka_unit_test(test_the_throttle_follows_writes_and_not_flushes),
         cmocka_unit_test(test_many_runs_are_compacted_during_their_sweep),
         cmocka_unit_test(test_writes_slow_down_after_the_warning),
