@@ -1,5 +1,6 @@
 """Operators name DynamoDB tables as applications do, and see the API's requests and clients."""
 
+import gc
 import hashlib
 import re
 import socket
@@ -249,4 +250,5 @@ def test_metrics_and_clients(site):  # noqa: F811
         'SELECT username, driver_name, protocol_version FROM system_views.clients').rows)
     db.close()
     other.close()
+    gc.collect()  # urllib3 closes a pool when it is freed, and the exceptions above refer to it
     eventually(lambda: samples('connections') == {'': 0})
