@@ -42,6 +42,8 @@ void caller_leave_role(struct caller *c);
 struct request *request_take(struct execute_host *h, size_t bytes);
 /* Keeps a read that is decided until the request is done, which ends it. */
 void request_keep_read(struct request *r, struct coord_read *read);
+/* Ends or keeps r->read, which is decided, before the next read of a SELECT begins. */
+void request_set_read_aside(struct request *r, enum coord_progress progress);
 /* The most that one replica has met in a read, and whether a read was sloppy. */
 struct read_met {
     uint64_t bytes, tombstones;

@@ -270,16 +270,11 @@ static void retire_read(struct request *r)
     struct read_met met = request_met(r);
     r->met = r->met ? r->met : arena_new(&r->arena, struct read_met);
     *r->met = met;
-    r->earlier_plan = coord_read_plan(r->read);
-    if (coord_read_progress(r->read) == COORD_ENDED) {
-        coord_read_end(r->read);
-    } else {
-        request_keep_read(r, r->read);
-        r->reads_out++;
-    }
+    enum coord_progress progress = coord_read_progress(r->read);
+    request_set_read_aside(r, progress);
+    r->reads_out += progress != COORD_ENDED;
     r->read = NULL;
     r->refs = r->reads_out + r->is_looking;
-    r->chunks_charged = 0;
 }
 
 static void read_next_partition(struct request *r)

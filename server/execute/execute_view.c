@@ -62,12 +62,7 @@ static bool go_on(struct request *r, enum coord_progress progress, err_t *err)
                               : select_nearest_next(r->run, *err, &c);
     if (*err != OK || c == NULL)
         return false;
-    r->earlier_plan = coord_read_plan(r->read);
-    if (progress == COORD_ENDED)
-        coord_read_end(r->read);
-    else
-        request_keep_read(r, r->read);
-    r->chunks_charged = 0;
+    request_set_read_aside(r, progress);
     execute_select_read(r, c, position);
     r->reads_out++;
     return true;

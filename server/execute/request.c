@@ -75,6 +75,16 @@ void request_keep_read(struct request *r, struct coord_read *read)
     r->older_reads = k;
 }
 
+void request_set_read_aside(struct request *r, enum coord_progress progress)
+{
+    r->earlier_plan = coord_read_plan(r->read);
+    r->chunks_charged = 0;
+    if (progress == COORD_ENDED)
+        coord_read_end(r->read);
+    else
+        request_keep_read(r, r->read);
+}
+
 struct read_met request_met(const struct request *r)
 {
     struct read_met met = r->met ? *r->met : (struct read_met){0};

@@ -116,7 +116,9 @@ static void step(struct scenario *s, struct coord_read *r)
     w->flying[first] = w->flying[--w->flying_count];
     s->due_us[first] = s->due_us[w->flying_count];
     message_reply(&reply, m, serve(s, m));
-    coord_read_reply(coord_read_of(m), message_pop(&reply), &w->out);
+    struct coord_read *asker = coord_read_of(m);
+    bool has_ended = coord_read_reply(asker, message_pop(&reply), &w->out) == COORD_ENDED;
+    assert_int_equal(has_ended, coord_read_progress(asker) == COORD_ENDED);
 }
 
 static struct coord_read *start_read(struct scenario *s, const struct replica_plan *earlier)
