@@ -20,9 +20,8 @@ set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
-option(HELENUS_WERROR "Treat warnings as errors, as CI does" OFF)
 option(HELENUS_FUZZ "Build the fuzz targets with libFuzzer (clang only)" OFF)
-option(HELENUS_TESTS "Build the tests, if their library (cmocka) is there" ON)
+option(HELENUS_TESTS "Define the tests, if tools/setup has installed what they need" ON)
 set(HELENUS_SANITIZE "" CACHE STRING "Sanitizers to build with, as -fsanitize= takes them")
 set(HELENUS_DEBUG_INFO 1 CACHE STRING
     "1: functions and lines, for stacks and profiles; 2: variables too, for a fifth more time")
@@ -35,8 +34,8 @@ endif()
 # Assertions that guard data (ensure) do not depend on NDEBUG, which is never set.
 set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g${HELENUS_DEBUG_INFO}")
 set(CMAKE_C_FLAGS_DEBUG "-O1 -g${HELENUS_DEBUG_INFO}")
-# Half of the compiler's time; what is measured and installed is RelWithDebInfo.
-set(CMAKE_C_FLAGS_QUICK "-O1")
+# 60 % of the compiler's time; what is measured and installed is RelWithDebInfo.
+set(CMAKE_C_FLAGS_CHECK "-O1 -g${HELENUS_DEBUG_INFO}")
 
 find_program(CCACHE ccache)
 if(CCACHE AND NOT CMAKE_C_COMPILER_LAUNCHER)
@@ -47,9 +46,9 @@ if(CCACHE AND NOT CMAKE_C_COMPILER_LAUNCHER)
 endif()
 
 include(HelenusLibraries)
-# Who only installs needs neither the tests nor their library.
-if(HELENUS_TESTS AND NOT TARGET cmocka AND NOT HELENUS_FUZZ)
-    message(STATUS "No tests: cmocka is missing (tools/setup installs it)")
+set(HELENUS_PYTHON ${CMAKE_SOURCE_DIR}/.venv/bin/python)
+if(HELENUS_TESTS AND NOT (TARGET cmocka AND EXISTS ${HELENUS_PYTHON}))
+    message(STATUS "No tests: cmocka or .venv is missing (tools/setup installs them)")
     set(HELENUS_TESTS OFF)
 endif()
 

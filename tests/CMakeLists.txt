@@ -1,16 +1,23 @@
-# Every kind of test that ctest runs; see README.md. The end-to-end tests and the goldens need a
-# running server and are started by tools/test.
+# Every test that tools/test runs is a ctest; see README.md.
+include(HelenusTests)
 set(HELENUS_TEST_ENVIRONMENT
     "ASAN_OPTIONS=detect_stack_use_after_return=1:strict_string_checks=1"
     "UBSAN_OPTIONS=print_stacktrace=1"
     "TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1")
+
+if(NOT HELENUS_FUZZ)
+    include(programs.cmake)
+endif()
+# Linking hundreds of tests with link-time optimisation would take hours.
+if(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo)
+    return()
+endif()
 
 helenus_fuzz_targets(tests/fuzz)
 target_link_options(fuzz_s3 PRIVATE -Wl,--wrap=http_call)
 if(HELENUS_FUZZ)
     return()
 endif()
-find_package(Python3 3.14 REQUIRED COMPONENTS Interpreter)
 
 foreach(library base types func schema data access lang wire plan storage repair cluster coord
                 internode execute session node admin config run connection client_io format edit copy
@@ -68,18 +75,19 @@ foreach(function cache_writer_end generation_totals index_flush_end store_can_re
     target_link_options(test_model_model_near PRIVATE -Wl,--wrap=${function})
 endforeach()
 helenus_tests(tests/fault test_fault fault storage plan)
-# ctest starts the costliest tests first, so that none of them runs alone at the end.
-set_tests_properties(test_fault_fault_store PROPERTIES COST 100)
 add_subdirectory(sim)
 # The Java interpreter against answers recorded from the JDK.
 add_executable(jdk_answer jdk/answer.c ${CMAKE_SOURCE_DIR}/server/run/zone_files.c)
-target_link_libraries(jdk_answer PRIVATE func os pthread helenus_quick_link)
+target_link_libraries(jdk_answer PRIVATE func os pthread)
 if(NOT CMAKE_CROSSCOMPILING) # the script starts the program without an emulator
-    helenus_test(jdk_recorded unit NEEDS jdk_answer COMMAND ${Python3_EXECUTABLE}
+    helenus_test(jdk_recorded unit TIER quick sanitized NEEDS jdk_answer COMMAND ${HELENUS_PYTHON}
         ${CMAKE_CURRENT_SOURCE_DIR}/jdk/compare.py $<TARGET_FILE:jdk_answer> --recorded)
 endif()
 # The shape of the tree does not depend on the build: it is checked in the plain one only (where,
 # besides, nm does not see the calls that sanitizers add).
 if(NOT HELENUS_SANITIZE)
     add_subdirectory(structure)
+    helenus_test(counts_members counts TIER long-e2e NEEDS test_control_members
+        COMMAND ${HELENUS_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/counts/members.py
+                $<TARGET_FILE:test_control_members>)
 endif()

@@ -69,8 +69,8 @@ def programs() -> pathlib.Path:
             if (folder := pathlib.Path(base, named).resolve()).joinpath(PROGRAMS[0]).exists():
                 return folder
         raise SystemExit(f'HELENUS_PROGRAMS: there is no {PROGRAMS[0]} in {named}')
-    subprocess.run([ROOT / 'tools' / 'build', '--preset', 'try', *PROGRAMS], check=True)
-    return ROOT / 'build' / 'try' / 'bin'
+    subprocess.run([ROOT / 'tools' / 'build', '--preset', 'check', *PROGRAMS], check=True)
+    return ROOT / 'build' / 'check' / 'bin'
 
 
 class Wheel:

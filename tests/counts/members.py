@@ -2,7 +2,7 @@
 """Counts the instructions that control spends on what happens in clusters of 100 and of 400
 members, and fails where they grow faster than the cluster.
 
-    tests/counts/members.py build/release/tests/test_control_members
+    tests/counts/members.py build/check/tests/test_control_members
 """
 
 import os

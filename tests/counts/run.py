@@ -477,7 +477,7 @@ def print_by_loops(helenusd):
 def main():
     prove()
     helenusd = os.environ.get("HELENUSD") or sys.exit("HELENUSD names no server")
-    if "/build/try/" in os.path.realpath(helenusd):
+    if "/build/check/" in os.path.realpath(helenusd):
         sys.exit(f"{helenusd} is the quick build of tools/try: tools/build programs makes the one "
                  f"to count")
     if sys.argv[1:] == ["--loops"]:

@@ -11,18 +11,22 @@ import tempfile
 import pytest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+import cpu_time  # noqa: E402
 import helenus  # noqa: E402
 from sanitizers import no_report_at_the_end, no_report_in_the_test  # noqa: E402, F401
 
 
 def pytest_configure(config):
-    config.addinivalue_line('markers', 'alone: has a tight time limit; no test runs beside it')
+    config.pluginmanager.register(cpu_time)
+    config.option.keyword = config.option.keyword or os.environ.get('HELENUS_TEST_FILTER', '')
+    config.addinivalue_line('markers', 'measure: has a tight bound on time or memory; runs alone, '
+                                       'in tools/test --tier rest')
     config.addinivalue_line('markers', 'slow: takes many seconds; tools/test --tier rest')
     config.addinivalue_line('markers', 'long: takes minutes; tools/test --tier long')
     config.addinivalue_line('markers', 'on_disk: make_node never keeps its data in memory')
     config.addinivalue_line('markers', 'arm64: needs qemu-user; tools/test --part arm64')
-    config.addinivalue_line('markers', 'sanitized: tools/test --tier rest runs it under ASan too, '
-                                       'unless it is slow')
+    config.addinivalue_line('markers', 'sanitized: tools/test --tier sanitized runs it too, unless '
+                                       'it is slow')
     config.addinivalue_line('markers', 'unsanitized(reason): deselected if helenusd has a '
                                        'sanitizer, such as a test of time, size or memory')
 
@@ -39,6 +43,19 @@ def pytest_collection_modifyitems(config, items):
 
 def pytest_collection_finish():
     gc.freeze()  # the modules and tests stay, so the collector need not walk them again and again
+
+
+def pytest_sessionfinish(session, exitstatus):
+    # The filter may be meant for tests in C.
+    if exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED and os.environ.get('HELENUS_TEST_FILTER'):
+        session.exitstatus = pytest.ExitCode.OK
+
+
+@pytest.fixture(params=[pytest.param(False, id='unmeasured'),
+                        pytest.param(True, id='measured', marks=pytest.mark.measure)])
+def measured(request):
+    """Runs a test twice. It asserts its tight bounds on time or memory only if this is true."""
+    return request.param
 
 
 @pytest.fixture(scope='session')

@@ -31,18 +31,14 @@ START_LIMIT_S = 30
 
 
 def binary():
-    """The helenusd to test: $HELENUSD, or the newest of the release build, or of another one."""
+    """The helenusd to test: $HELENUSD, or the newest of the builds check and release."""
     named = os.environ.get('HELENUSD')
     if named:
         if not os.access(named, os.X_OK):
             raise FileNotFoundError(f'HELENUSD={named} is not a program')
         return pathlib.Path(named)
-    for pattern in ('build/release/*/helenusd', 'build/*/*/helenusd'):
-        found = [p for p in ROOT.glob(pattern) if p.is_file() and os.access(p, os.X_OK)
-                 and not p.parent.parent.name.endswith('arm64')]
-        if found:
-            return max(found, key=lambda p: p.stat().st_mtime)
-    return None
+    found = [*ROOT.glob('build/check/bin/helenusd'), *ROOT.glob('build/release/bin/helenusd')]
+    return max(found, key=lambda p: p.stat().st_mtime).resolve() if found else None
 
 
 @functools.cache
@@ -300,7 +296,7 @@ def target(options=()):
         yield External(host, int(port))
         return
     if binary() is None:
-        raise RuntimeError('no helenusd: build it (cmake --build --preset release) or set HELENUSD')
+        raise RuntimeError('no helenusd: build it (tools/build programs) or set HELENUSD')
     directory = pathlib.Path(tempfile.mkdtemp(prefix='helenus-e2e.', dir=scratch_root()))
     node = Node(directory / 'node', options)
     try:

@@ -25,7 +25,6 @@ def fail_on_reports(directory):
             reports.append(f'{path.name}:\n{text[:20000]}')
             path.unlink()
     if reports:
-        # tools/steps.sh gives no second try to a step whose log has these words.
         pytest.fail('a sanitizer has reported in ' + '\n'.join(reports), pytrace=False)
 
 

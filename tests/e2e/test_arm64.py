@@ -32,7 +32,7 @@ ELF_MACHINES = {'amd64': 62, 'arm64': 183}
 
 @pytest.fixture(autouse=True)
 def is_built():
-    if not QEMU or not (BUILD / 'plain/helenusd').exists():
+    if not QEMU or not (BUILD / 'bin/helenusd').exists():
         pytest.skip('no programs for arm64: tools/test --tier long --part arm64 builds them')
 
 
@@ -206,7 +206,7 @@ def test_debian_package(make_node, tmp_path):
 
 
 def test_portable_archive(make_node, tmp_path):
-    archive = output(helenus.ROOT / 'tools/install/portable.py', BUILD / 'plain', tmp_path).strip()
+    archive = output(helenus.ROOT / 'tools/install/portable.py', BUILD / 'bin', tmp_path).strip()
     assert archive.endswith('-linux-aarch64.tar.gz')
     top, = (extracted(archive, tmp_path)).glob('helenus-*/')
     assert machines_in(top) == {ELF_MACHINES['arm64']}
@@ -225,7 +225,7 @@ def test_portable_archive(make_node, tmp_path):
 
 def test_image_has_both_platforms(make_node, tmp_path):
     output(helenus.ROOT / 'tools/image', '--s3', '--programs', helenus.binary().parent,
-           '--programs', BUILD / 'plain', '--output', tmp_path / 'image.tar')
+           '--programs', BUILD / 'bin', '--output', tmp_path / 'image.tar')
     image = tmp_path / 'image'
     image.mkdir()
     extracted(tmp_path / 'image.tar', image)
@@ -270,7 +270,7 @@ def test_image_has_both_platforms(make_node, tmp_path):
     assert serves(make_node, tmp_path, lambda name: [QEMU, '-L', root, root / 'usr/bin' / name])
 
 
-@pytest.mark.parametrize('folders, message', [(['plain', 'bin'], 'for the same platform'),
+@pytest.mark.parametrize('folders, message', [(['bin', 'bin'], 'for the same platform'),
                                               (['none'], 'none/helenusd: No such file')])
 def test_image_refuses_programs(tmp_path, folders, message):
     done = subprocess.run([helenus.ROOT / 'tools/image', '--output', tmp_path / 'image.tar',

@@ -40,6 +40,7 @@ def test_two_datacenters(cluster):
     assert run.checks == (9 * 2 + 6) * 18
 
 
+@pytest.mark.slow
 def test_keyspace_of_the_other_datacenter_only(cluster):
     """A coordinator without replicas in its own datacenter."""
     here, there = cluster.of('us-east')[0], cluster.of('eu-west')
@@ -153,9 +154,7 @@ def test_silent_replicas_time_out(make_cluster):
     assert read('ALL') == table.OK
 
 
-@pytest.mark.unsanitized('measures time')
-@pytest.mark.alone
-def test_killed_node_is_noticed_at_once(cluster):
+def test_killed_node_is_noticed_at_once(cluster, measured):
     session = cluster.session(cluster.nodes[0])
     cluster.keyspace(session, 'ks')
     session.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v int)')
@@ -167,4 +166,4 @@ def test_killed_node_is_noticed_at_once(cluster):
                         table.unavailable((6, 5)), 10, 'seeing it down', pause_s=0.005)
     took = time.monotonic() - started
     print(f'a killed node was down for another after {took:.2f} s')
-    assert took < 1
+    assert not measured or took < 1

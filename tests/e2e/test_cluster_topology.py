@@ -17,10 +17,9 @@ import helenus
 pytestmark = pytest.mark.timeout(300)
 
 
-@pytest.mark.alone
+@pytest.mark.measure
 def test_six_nodes_at_once(make_cluster):
     """Six nodes ready within 1.5 s and 110 MB."""
-    sanitized = helenus.sanitized(helenus.binary())
     best = None
     for _ in range(3):
         cluster = make_cluster()
@@ -28,11 +27,11 @@ def test_six_nodes_at_once(make_cluster):
         memory = sum(cluster.rss_bytes(n) for n in cluster.nodes) / 1e6
         best = min(best or took, took)
         print(f'six nodes ready in {took:.2f} s, {memory:.0f} MB')
-        assert sanitized or memory < 110
+        assert memory < 110
         cluster.kill()
         if best <= 1.5:
             break
-    assert sanitized or best <= 1.5
+    assert best <= 1.5
 
 
 def test_each_seed_names_itself_first(make_cluster):
@@ -66,6 +65,7 @@ def test_all_start_again_and_the_seeds_are_gone(make_cluster):
                             f'{node} knowing the others')
 
 
+@pytest.mark.slow
 def test_peers_are_the_others(make_cluster):
     cluster = make_cluster(racks=2)
     seen = {}

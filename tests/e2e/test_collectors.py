@@ -186,8 +186,7 @@ def measure_scrape(cluster, path):
     return size, used_s, *waits_s
 
 
-@pytest.mark.alone
-@pytest.mark.unsanitized('it measures CPU time')
+@pytest.mark.measure
 @pytest.mark.parametrize(('nodes', 'shards', 'bound_s'), [(3, 4, 0.5), (3, 16, 0.8), (1, 64, 1)])
 def test_a_scrape_of_1000_tables(make_cluster, nodes, shards, bound_s):
     """Only a node with other replicas reports when each of its ranges was repaired."""

@@ -407,6 +407,7 @@ def test_a_transaction_has_at_most_4_mb(db):
     db.transact_write_items(**retried)
 
 
+@pytest.mark.slow
 def test_the_script_of_the_manual_copies_a_table(node, db, make_node, tmp_path):
     table = create(db, types={'p': 'S', 's': 'N', 'g': 'S'},
                    GlobalSecondaryIndexes=[index('by_g', 'g')],

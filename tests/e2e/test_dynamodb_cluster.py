@@ -156,6 +156,7 @@ def test_a_retry_of_an_sdk_gets_the_first_answer(make_cluster, count):
     assert len(Reader(url_of(last), table).wait_for(4)) == 4
 
 
+@pytest.mark.slow
 def test_the_largest_transaction_is_replicated(make_cluster):
     db = clients_of(make_cluster({'dc1': 3}, *SETTINGS, 'write_request_timeout=60s',
                                  'cas_contention_timeout=60s'))[0]
@@ -272,6 +273,7 @@ def test_a_backup_is_restored_on_a_new_cluster_and_under_another_name(make_clust
     assert record['eventName'] == 'REMOVE'
 
 
+@pytest.mark.slow
 def test_a_point_in_time_is_restored(make_cluster, tmp_path):
     cluster = make_cluster({'dc1': 3}, *SETTINGS, OFTEN)
     node, db = cluster.nodes[0], clients_of(cluster)[0]

@@ -132,6 +132,7 @@ LARGE = {
 
 @pytest.mark.unsanitized('it measures memory')
 @pytest.mark.parametrize('case', LARGE)
+@pytest.mark.slow
 def test_the_largest_bodies_are_refused_in_bounded_memory(make_node, case):
     operation, body, message = LARGE[case]
     node = make_node()

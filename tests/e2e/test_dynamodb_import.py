@@ -265,6 +265,7 @@ def test_refused_items_are_listed_and_hold_back_later_exports(move):
 
 
 @pytest.mark.unsanitized('measures memory')
+@pytest.mark.slow
 def test_memory_is_bounded(move):
     move.create()
     move.amazon.full([item(0), b'x' * (80 << 20), item(1)], files=1)

@@ -137,6 +137,7 @@ def test_projections_of_indexes(db):
     assert 'Items' not in db.scan(TableName=table, Select='COUNT')
 
 
+@pytest.mark.slow
 def test_a_page_ends_by_the_size_of_items_and_not_of_their_text(db):
     table = create(db)
     for s in range(40):  # each is 30 kB, and has seven times as much text

@@ -13,9 +13,9 @@ ROOT = Path(__file__).resolve().parents[2]
 
 @pytest.mark.parametrize('subject', ['patterns', 'dates'])
 def test_the_interpreter_answers_as_the_jdk(java17, subject):
-    subprocess.run(['cmake', '--build', '--preset', 'release', '--target', 'jdk_answer'], cwd=ROOT,
+    subprocess.run(['cmake', '--build', '--preset', 'check', '--target', 'jdk_answer'], cwd=ROOT,
                    check=True)
-    done = subprocess.run([sys.executable, 'tests/jdk/compare.py', 'build/release/tests/jdk_answer',
+    done = subprocess.run([sys.executable, 'tests/jdk/compare.py', 'build/check/tests/jdk_answer',
                            '--subject', subject], cwd=ROOT, capture_output=True, text=True)
     assert done.returncode == 0, f'{done.stdout[-8000:]}\n{done.stderr[-8000:]}'
     print(done.stdout)

@@ -191,7 +191,7 @@ def test_truncatehints(three):
     assert 'not a node of this cluster' in nodetool(first, 'truncatehints', '192.0.2.1', status=1)
 
 
-def test_settings_act(three):
+def test_settings_act(three, measured):
     first, second, third = three.nodes
     session = three.session(first)
     three.keyspace(session, 'ks')
@@ -212,7 +212,7 @@ def test_settings_act(three):
         began = time.monotonic()
         with pytest.raises(Exception) as e:
             session.execute(clusters.statement('SELECT * FROM ks.t WHERE k = 1', 'ALL'), timeout=60)
-        assert time.monotonic() - began < 3, e.value
+        assert not measured or time.monotonic() - began < 3, e.value
     finally:
         three.resume(third)
     nodetool(first, 'settraceprobability', '1')

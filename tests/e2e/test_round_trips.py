@@ -39,6 +39,7 @@ def start(make_cluster, datacenters, *settings):
     return cluster, c
 
 
+@pytest.mark.slow
 def test_updates_and_transactions_are_offered(make_cluster):
     cluster, c = start(make_cluster, {"a": 1, "b": 1, "c": 1})
     c.query(

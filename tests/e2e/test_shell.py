@@ -803,8 +803,7 @@ def test_password_is_not_shown(terminal):
     assert 'secret' not in t.expect('other@cqlsh> ')
 
 
-@pytest.mark.unsanitized('measures time')
-@pytest.mark.alone
+@pytest.mark.measure
 def test_first_prompt_comes_soon(terminal):
     times = []
     for _ in range(5):

@@ -222,7 +222,7 @@ def test_killed_server(make_node):
     assert r['intervals'][-2]['operations'] > 0       # it went on
 
 
-def test_silent_server_times_out(make_node):
+def test_silent_server_times_out(make_node, measured):
     node = make_node()
     node.start()
     stress(node, 'write', '--keys', 1000)
@@ -236,7 +236,7 @@ def test_silent_server_times_out(make_node):
     r = json.loads(out)
     assert started.returncode == 1
     assert r['errors_by_code']['CLIENT_TIMEOUT'] >= 8
-    assert r['elapsed_s'] < 3
+    assert not measured or r['elapsed_s'] < 3
 
 
 def test_interrupt_keeps_what_was_measured(server, ks):

@@ -204,6 +204,7 @@ def test_system_traces_is_described(cql):
         assert words in text
 
 
+@pytest.mark.slow
 def test_a_cluster(cluster):
     """Each replica says what it did, also one of another datacenter that was written to through its
     neighbour."""

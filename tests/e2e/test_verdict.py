@@ -1,12 +1,12 @@
-"""tools/steps.sh and tools/soak: what a test run says of its steps."""
+"""tools/verdict.py, tools/cmake/run-test and tools/soak: what a test run says of its tests."""
 
 import os
+import re
 import subprocess
 import sys
 
 import pytest
 
-import clusters
 import helenus
 
 TESTS = '''
@@ -41,6 +41,14 @@ def test_careless():
     subprocess.run(['./faulty', *['again'] * os.path.exists('tried')])
     open('tried', 'w').close()
 '''
+ORPHANING = '''
+import subprocess
+import sys
+
+def test_orphan():
+    subprocess.run(['setsid', '--fork', sys.executable, '-c',
+                    'import time\\nwhile time.process_time() < 0.5: pass'], stdout=subprocess.PIPE)
+'''
 FAULTY = '''
 #include <stdlib.h>
 int main(int count, char **words)
@@ -56,85 +64,90 @@ int main(int count, char **words)
 
 @pytest.fixture
 def run(tmp_path):
-    """Runs steps, and gives the status and the lines that were printed."""
+    """Runs commands as ctest does, each with a second try. Gives the verdict's status and lines."""
     (tmp_path / 'test_some.py').write_text(TESTS)
+    environment = {**os.environ, 'HELENUS_TEST_RETRIES': '1', 'PYTHONPATH': helenus.HERE,
+                   'PYTEST_ADDOPTS': ''}
 
-    def run_(steps, filter_=''):
-        script = f'set -uo pipefail; . "$0"; steps_begin logs; {steps}; verdict'
-        done = subprocess.run(['bash', '-c', script, helenus.ROOT / 'tools/steps.sh'], cwd=tmp_path,
-                              env={**os.environ, 'python': sys.executable, 'filter': filter_},
-                              capture_output=True, text=True, timeout=120)
+    def run_(*options, **commands):
+        for name, command in commands.items():
+            for _ in range(2 if command else 0):
+                if not subprocess.run([helenus.ROOT / 'tools/cmake/run-test', f'logs/{name}.log',
+                                       *command], cwd=tmp_path, env=environment).returncode:
+                    break
+        done = subprocess.run([sys.executable, helenus.ROOT / 'tools/verdict.py', *options,
+                               *(f'logs/{name}.log' for name in commands)], cwd=tmp_path,
+                              capture_output=True, text=True)
         return done.returncode, done.stdout.splitlines()
     return run_
 
 
+def pytest_of(*arguments):
+    return [sys.executable, '-m', 'pytest', '-rfEsx', *arguments]
+
+
+def sh(script):
+    return ['sh', '-c', script]
+
+
 @pytest.mark.slow
 def test_the_second_try_is_named(run):
-    status, lines = run('run_pytest some 60 test_some.py', 'not bad')
+    status, lines = run(e2e=pytest_of('test_some.py', '-k', 'not bad'))
     assert status == 0
     assert lines[-2:] == ['unsteady, passed only at the second try: test_some.py::test_unsteady',
                           '2 passed, 0 failed, 0 skipped, 1 unsteady']
 
 
+def test_the_second_try_of_a_program_is_named(run):
+    assert run(it=sh('[ -e tried ] || ! touch tried')) == (0, [
+        '', 'unsteady, passed only at the second try: it',
+        '1 passed, 0 failed, 0 skipped, 1 unsteady'])
+
+
 @pytest.mark.slow
-def test_a_strict_run_fails_on_a_second_try(run):
-    status, lines = run('strict=true; run_pytest some 60 test_some.py', 'not bad')
+def test_what_fails_twice_has_failed(run):
+    status, lines = run(e2e=pytest_of('test_some.py'))
     assert status == 1
-    assert lines[-2:] == ['failed: unsteady tests', '1 passed, 1 failed, 0 skipped, 1 unsteady']
+    assert lines[-2:] == ['failed: logs/e2e', '2 passed, 1 failed, 0 skipped, 1 unsteady']
 
 
-def test_a_test_that_is_unsteady_again_fails(run):
-    steps = 'unsteady_before=list; run_one it 60 true; echo "%s" >>"$scratch/unsteady"'
-    assert [run(steps % name)[0] for name in ('a[1]', 'a', 'a[1]')] == [0, 0, 1]
+@pytest.mark.slow
+def test_many_tests_do_not_fail_by_accident(run, tmp_path):
+    (tmp_path / 'test_many.py').write_text('import pytest' + TESTS.replace(
+        'def test_unsteady():', "@pytest.mark.parametrize('n', 'abcdef')\ndef test_unsteady(n):"
+    ).replace("'tried'", 'n'))
+    status, lines = run(e2e=pytest_of('test_many.py', '-k', 'not bad'))
+    assert (status, lines[-1]) == (1, '1 passed, 6 failed, 0 skipped')
 
 
 @pytest.mark.slow
 def test_expected_failures_are_counted_and_named(run, tmp_path):
     (tmp_path / 'test_known.py').write_text(SKIPPING.replace('pytest.skip', 'pytest.xfail'))
-    status, lines = run('run_one good 60 true; run_pytest some 60 test_known.py')
+    status, lines = run(good=['true'], e2e=pytest_of('test_known.py'))
     assert (status, lines[-1]) == (0, '1 passed, 0 failed, 0 skipped, 2 xfailed')
     assert lines[-2].startswith('expected failure: test_known.py::test_skipped[2]')
 
 
-def test_a_ctest_is_repeated_until_it_passes_and_when_it_changes(tmp_path):
-    program = tmp_path / 'program'
-    program.write_text('#!/bin/sh\nprintf x >>runs; exit $1\n')
-    program.chmod(0o755)
-    os.utime(program, (1, 1))
-
-    def run_test(status, passed='.'):
-        done = subprocess.run([helenus.ROOT / 'tools/cmake/run-test', 'it', program, str(status)],
-                              cwd=tmp_path, env={**os.environ, 'HELENUS_PASSED': passed,
-                                                 'HELENUS_UNSTEADY': 'unsteady'})
-        return done.returncode, len((tmp_path / 'runs').read_text())
-    assert [run_test(status) for status in (3, 3, 0, 0)] == [(3, 1), (3, 2), (0, 3), (0, 3)]
-    assert (tmp_path / 'unsteady').read_text() == 'it\n'
-    assert run_test(1, passed='') == (1, 4)
-    program.touch()
-    assert run_test(1) == (1, 5)
+@pytest.mark.parametrize('name, command', [
+    ('it', ['false']), ('it', None), ('it', ['./missing']), ('it', sh('kill -SEGV $$')),
+    ('build', ['false']), ('ctest', ['false']), ('golden', ['false']),
+    ('golden', sh('echo 0 passed, 1 failed'))])
+def test_each_kind_of_failure_counts(run, name, command):
+    status, lines = run(good=['true'], **{name: command})
+    assert status == 1 and lines[-2:] == [f'failed: logs/{name}', '1 passed, 1 failed, 0 skipped']
 
 
+def test_a_test_that_was_killed_has_failed(run, tmp_path):
+    (tmp_path / 'logs').mkdir()
+    (tmp_path / 'logs/golden.log').write_text('5 passed, 0 failed\n')
+    assert run(golden=None)[1][-1] == '5 passed, 1 failed, 0 skipped'
+
+
+@pytest.mark.parametrize('options, failed', [([], 0), (['--no-skips'], 2)])
 @pytest.mark.slow
-def test_what_fails_twice_has_failed(run):
-    status, lines = run('run_pytest some 60 test_some.py')
-    assert status == 1
-    assert lines[-2:] == ['failed: some', '2 passed, 1 failed, 0 skipped, 1 unsteady']
-
-
-@pytest.mark.parametrize('step', ['run_one it 60 false', 'run_one it 0.1 sleep 60',
-                                  'run_counting it 60 echo nothing',
-                                  'run_counting it 60 sh -c "echo 0 passed, 1 failed"'])
-def test_a_step_in_the_background_counts(run, step):
-    status, lines = run(f'{step} & beside=$!; run_one good 60 true; wait $beside')
-    assert status == 1 and lines[-2:] == ['failed: it', '1 passed, 1 failed, 0 skipped']
-
-
-@pytest.mark.parametrize('strict, failed', [('false', 0), ('true', 2)])
-@pytest.mark.slow
-def test_skipped_tests_are_counted_and_named(run, tmp_path, strict, failed):
+def test_skipped_tests_are_counted_and_named(run, tmp_path, options, failed):
     (tmp_path / 'test_skipping.py').write_text(SKIPPING)
-    status, lines = run(f'strict={strict}; run_one good 60 true; '
-                        'run_pytest some 60 test_skipping.py')
+    status, lines = run(*options, good=['true'], e2e=pytest_of('test_skipping.py'))
     assert 'skipped 2: test_skipping.py:6: no moon' in lines
     assert (status, lines[-1]) == (bool(failed), f'1 passed, {failed} failed, 2 skipped')
 
@@ -143,14 +156,27 @@ def test_skipped_tests_are_counted_and_named(run, tmp_path, strict, failed):
 @pytest.mark.parametrize('fault, words', [
     ('free(p)', 'double-free'), ('count += 0x7fffffff', 'signed integer overflow'),
     ('for (int i = 0; i < 100; i++) p = malloc(1)', 'detected memory leaks')])
-def test_a_sanitizers_report_fails_without_a_second_try(run, tmp_path, fault, words):
+def test_a_sanitizers_report_fails_in_spite_of_a_second_try(run, tmp_path, fault, words):
     (tmp_path / 'test_reporting.py').write_text(REPORTING)
     subprocess.run(['gcc', '-fsanitize=address,undefined', '-static-libasan', '-static-libubsan',
                     '-o', tmp_path / 'faulty', '-xc', '-'], input=FAULTY % fault, text=True,
                    check=True)
-    status, lines = run(f'PYTHONPATH={helenus.HERE} run_pytest some 60 test_reporting.py')
-    assert status == 1 and lines[-2:] == ['failed: some', '1 passed, 1 failed, 0 skipped']
-    assert words in (tmp_path / 'logs/some.log').read_text()
+    status, lines = run(e2e=pytest_of('test_reporting.py'))
+    assert status == 1 and lines[-2:] == ['failed: logs/e2e', '1 passed, 1 failed, 0 skipped']
+    assert words in '\n'.join(lines)
+
+
+def test_no_test_is_a_failure(run):
+    status, lines = run(build=['true'], golden=['true'])
+    assert status == 1 and lines[-2:] == ['no test has run', '0 passed, 1 failed, 0 skipped']
+
+
+@pytest.mark.slow
+def test_the_cpu_time_of_a_test_includes_its_orphans(run, tmp_path):
+    (tmp_path / 'test_orphan.py').write_text(ORPHANING)
+    assert run(e2e=pytest_of('-v', '-p', 'cpu_time', 'test_orphan.py'))[0] == 0
+    log = (tmp_path / 'logs/e2e.log').read_text()
+    assert float(re.search(r'^CPU (\S+) s test_orphan', log, re.M)[1]) >= 0.45
 
 
 def soak(*arguments):
@@ -179,17 +205,3 @@ def test_soak_adds_up_its_logs(tmp_path):
     assert soak('--summary', tmp_path).stdout.split('\n') == [
         'simulator: 200 seeds passed, 2 failed', 'fuzzers: 6000000000 executions',
         'Porcupine: 30 transactions and 158 other operations passed', 'damages: 100 passed', '']
-
-
-@pytest.mark.slow
-def test_no_test_is_a_failure(run):
-    status, lines = run('run_pytest some 60 test_some.py', 'nosuch')
-    assert status == 1 and lines[-1] == '0 passed, 1 failed, 0 skipped'
-
-
-def test_nothing_runs_on_afterwards(run, tmp_path):
-    status, _ = run('''ahead sh -c 'sleep 600 & echo $! >pid; wait'
-                       run_one it 60 sh -c 'until [ -s pid ]; do sleep 0.01; done' ''')
-    assert status == 0
-    pid = (tmp_path / 'pid').read_text().strip()
-    clusters.eventually(lambda: not os.path.exists(f'/proc/{pid}/cwd'), 10, 'its end')

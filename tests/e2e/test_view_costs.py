@@ -108,6 +108,7 @@ def test_unpaged_distinct_scans_a_view_of_small_partitions(make_node):
 
 
 @pytest.mark.parametrize('partitions', [12, 600])
+@pytest.mark.slow
 def test_first_rows_behind_stale_entries(make_node, partitions):
     r = random.Random(partitions)
     def drawn(keys):
@@ -150,6 +151,7 @@ def session_with_view(cluster):
     return session
 
 
+@pytest.mark.slow
 def test_first_rows_of_many_partitions_need_few_requests(cluster):
     session = session_with_view(cluster)
     for batch in batches((k % 100, 0, k, 0) for k in range(20_000)):
@@ -186,6 +188,7 @@ def put_items(db, table, items):
             requests = db.batch_write_item(RequestItems=requests)['UnprocessedItems']
 
 
+@pytest.mark.slow
 def test_an_index_leaves_unprojected_attributes_on_the_replicas(cluster):
     db = dynamo.client(url_of(cluster.nodes[0]))
     table = create(db, types={'p': 'S', 's': 'N', 'g': 'S'},

@@ -1,6 +1,7 @@
 /* The commit log against a disk that loses power, fills up and fails at any call: every record that
  * was synced comes back, byte for byte; nothing comes back that was not written; what comes back of
  * each shard has no hole. */
+/* Tiers: rest, and long with sanitizers. */
 #include "cql/base/prng.h"
 #include "storage/log/commitlog.h"
 #include "storage/log/disk.h"

@@ -1,6 +1,7 @@
 /* The scrub when the disk has something else than the system's cache. Direct reads are taken over
  * by functions of the same name here: they see a "disk" on which some pages are bad until they are
  * written again. */
+/* Tiers: quick, and long with sanitizers. */
 #include "tests/unit/storage/fixture.h"
 
 #include "cql/base/prng.h"

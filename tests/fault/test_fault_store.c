@@ -4,6 +4,7 @@
  *
  * The calls that liblmdb makes are taken over by functions of the same name here, which the dynamic
  * linker prefers. */
+/* Tiers: rest, and long with sanitizers. */
 #include "tests/unit/storage/fixture.h"
 
 #include <errno.h>

@@ -1,6 +1,7 @@
 /* Two replicas get the same writes and deletions in one wide partition, and flush and purge at
  * other times. Read with tombstones, under one budget, their chunks must end at the same places and
  * have the same digests; and all chunks together must say what a single one does. */
+/* Tiers: quick, and long with sanitizers. */
 #include "tests/unit/storage/fixture.h"
 
 #include "cql/data/bucket.h"

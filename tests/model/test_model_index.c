@@ -1,6 +1,7 @@
 /* Searches in indexes against scans: whatever was written, flushed, purged or lost in a crash, and
  * whenever the index was made, a search gives every row of a scan that has the term. After a
  * major compaction it gives no other. */
+/* Tiers: rest, and long with sanitizers. */
 #include "tests/model/random_rows.h"
 
 #include "tests/unit/storage/index_fixture.h"

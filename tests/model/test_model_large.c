@@ -1,6 +1,7 @@
 /* Large rows, which lie in layers in memtables and in sections in the level, against one flat body
  * that gets the same writes by row_merge(). Reads with random picks must give the wanted cells of
  * that body, and the row if anything in it lives. */
+/* Tiers: quick, and long with sanitizers. */
 #include "tests/unit/storage/fixture.h"
 
 #include "storage/memory/body.h"

@@ -1,5 +1,6 @@
 /* A table's map of entries against a sorted array: puts and deletes in any order, in each way of
  * packing, while that way and the dictionary change; and with a byte of the file spoiled. */
+/* Tiers: rest, and long with sanitizers. */
 #include "tests/model/column_reads.h"
 #include "tests/unit/storage/fixture.h"
 

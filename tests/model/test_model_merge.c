@@ -8,6 +8,7 @@
 // Whatever the order and grouping, both must print the same text: that is commutativity,
 // associativity, idempotence and correctness at once. Counters are not here (a counter's timestamps
 // do not commute with deletions, in Cassandra as well).
+/* Tiers: quick, and long with sanitizers. */
 #include "cql/base/prng.h"
 #include "cql/data/read.h"
 #include "cql/data/reconcile.h"

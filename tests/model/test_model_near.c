@@ -7,6 +7,7 @@
  * - In the end, a garbagecollect leaves one generation on disk, without the keys of deleted rows.
  *
  * Each rule has a planted bug that this must find. */
+/* Tiers: rest, and long with sanitizers. */
 #include "tests/unit/storage/vector_node.h"
 
 #include "storage/vectors/search.h"

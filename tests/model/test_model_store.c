@@ -5,6 +5,7 @@
  * shape in chunks of random size. Keys are short, long, longer than LMDB takes, and with equal
  * tokens. Partitions with thousands of range tombstones have a model of their own, and the steps of
  * jobs over them are counted. */
+/* Tiers: rest, and long with sanitizers. */
 #include "tests/model/random_rows.h"
 
 #include "cql/data/reconcile.h"

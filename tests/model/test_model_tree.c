@@ -2,6 +2,7 @@
  * give, after every step, whatever a flush, purge, crash, TRUNCATE or change of gc_grace_seconds
  * did. Of two stores that get the same mutations in other orders, flushed, purged and killed at
  * other times: the sums are equal at a horizon that neither has purged beyond. */
+/* Tiers: rest, and long with sanitizers. */
 #include "tests/model/random_rows.h"
 
 #include "storage/repair_view.h"

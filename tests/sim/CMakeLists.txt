@@ -52,7 +52,7 @@ list(APPEND wraps select_allow_reads select_next_read)
 list(APPEND wraps saved_runs_open saved_level_link)
 list(APPEND wraps coord_read_reply coord_read_tick shard_end_turn control_message control_tick
     voter_serve ask_put_reply columns_take_payloads)
-target_link_libraries(helenus-sim PRIVATE run connection helenus_quick_link)
+target_link_libraries(helenus-sim PRIVATE run connection)
 foreach(name ${wraps})
     target_link_options(helenus-sim PRIVATE -Wl,--wrap=${name})
 endforeach()
@@ -69,7 +69,7 @@ list(TRANSFORM HELENUS_TEST_ENVIRONMENT REPLACE "^ASAN_OPTIONS=detect_stack_use_
     "ASAN_OPTIONS=malloc_context_size=5:quarantine_size_mb=64")
 
 function(simulate name)
-    helenus_test(${name} sim COMMAND helenus-sim --seed 1 ${ARGN} NEEDS helenus-sim)
+    helenus_test(${name} sim TIER quick long-ctest COMMAND helenus-sim --seed 1 ${ARGN} NEEDS helenus-sim)
     set_tests_properties(${name} PROPERTIES TIMEOUT 900)
 endfunction()
 simulate(sim --seeds ${seeds})
@@ -124,7 +124,7 @@ if(NOT HELENUS_SANITIZE)
     simulate(sim_more --seed 9 --seeds 4)
     simulate(sim_large --large 20 --seeds 2)
     # Cheap bugs of different checks. Most seeds find them, and each may take 500.
-    helenus_test(sim_plants sim NEEDS helenus-sim COMMAND ${Python3_EXECUTABLE}
+    helenus_test(sim_plants sim TIER rest NEEDS helenus-sim COMMAND ${HELENUS_PYTHON}
         ${CMAKE_CURRENT_SOURCE_DIR}/plants.py $<TARGET_FILE:helenus-sim> --jobs 1
         ack-before-sync acknowledged-one-short hint-dropped no-fence promise-forgotten far-rows-ignored
         counter-sent-again entries-kept no-speculation parked-read-without-timer

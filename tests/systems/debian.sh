@@ -3,10 +3,9 @@
 #
 #   tests/systems/debian.sh RELEASE STEP...      such as: testing fresh try test package container
 #
-# The release must have GCC 16.
-#
 # fresh      makes a minimal system in build/systems/RELEASE, clones HEAD into the user's home, and
-#            installs CMake as the manual says
+#            installs CMake as the manual says; on Debian 12 and 13 also GCC, with this machine's
+#            micromamba
 # try        runs tools/try, and uses its six nodes
 # test       runs tools/test
 # package    runs tools/package; then installs the package on another minimal system, and queries it
@@ -81,6 +80,10 @@ step_fresh()
     git bundle create -q "$root/tmp/helenus.bundle" HEAD
     inside "$root" su --login user --command 'git clone -q /tmp/helenus.bundle helenus'
     as_user <<<'pipx install cmake && pipx ensurepath'
+    if [[ $(<"$root/etc/debian_version") =~ ^1[23]\. ]]; then
+        cp "$(type -P micromamba)" "$root/usr/local/bin"
+        as_user <<<'tools/compilers && echo "PATH=$PWD/build/compilers/bin:\$PATH" >>~/.profile'
+    fi
 }
 
 step_try()

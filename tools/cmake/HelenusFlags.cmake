@@ -29,8 +29,11 @@ foreach(flag logical-op duplicated-cond alloc-zero)
         target_compile_options(helenus_flags INTERFACE -W${flag})
     endif()
 endforeach()
-if(HELENUS_WERROR)
-    target_compile_options(helenus_flags INTERFACE -Werror)
+# Warnings are errors with the compilers that the tests use. With a profile, they depend on what the
+# training run did. `cmake --compile-no-warning-as-error` overrides this.
+if("${CMAKE_C_COMPILER_ID} ${CMAKE_C_COMPILER_VERSION}" MATCHES "^(GNU 16|Clang 22)\\."
+   AND NOT HELENUS_PROFILE)
+    set(CMAKE_COMPILE_WARNING_AS_ERROR ON)
 endif()
 if(EXISTS ${CMAKE_SOURCE_DIR}/cql/base/banned.h)
     target_compile_options(helenus_flags INTERFACE
@@ -51,7 +54,7 @@ if(HELENUS_SANITIZE)
         target_link_options(helenus_flags INTERFACE -static-libasan -static-libubsan)
     endif()
     target_compile_definitions(helenus_flags INTERFACE HELENUS_SANITIZED=1)
-elseif(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo)
+elseif(CMAKE_BUILD_TYPE MATCHES "^(RelWithDebInfo|Check)$")
     # A distribution's CFLAGS may have set another level.
     target_compile_options(helenus_flags INTERFACE -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 -fstack-protector-strong)
 endif()
@@ -59,35 +62,21 @@ if(HELENUS_FUZZ)
     target_compile_options(helenus_flags INTERFACE -fsanitize=fuzzer-no-link)
 endif()
 
-# Link-time optimisation of the programs: 7 to 9 % fewer instructions an operation (tests/counts). With tests the libraries hold both
-# forms, so that the many tests link the plain one, quickly; without, only that for the linker, in a third of the compiler's time.
-option(HELENUS_LTO "Optimise the programs across their libraries" ON)
-set(HELENUS_LTO_COMPILE "")
-set(HELENUS_LTO_LINK "")
-if(HELENUS_LTO AND CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo
-   AND NOT HELENUS_SANITIZE)
-    set(HELENUS_LTO_COMPILE -flto=auto)
-    if(HELENUS_TESTS)
-        list(APPEND HELENUS_LTO_COMPILE -ffat-lto-objects)
-    else()
-        # ar and ranlib that can read such objects.
-        set(CMAKE_AR ${CMAKE_C_COMPILER_AR})
-        set(CMAKE_RANLIB ${CMAKE_C_COMPILER_RANLIB})
-    endif()
+if(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo AND CMAKE_C_COMPILER_ID STREQUAL GNU)
+    # Link-time optimisation: 7 to 9 % fewer instructions an operation (tests/counts).
+    target_compile_options(helenus_flags INTERFACE -flto=auto)
     # The warning comes of a size that an assertion has ruled out.
-    set(HELENUS_LTO_LINK -flto=auto -O2 -Wno-alloc-size-larger-than)
-endif()
-
-# How tests and the programs that they try are linked: without optimising again, and by gold if it
-# is there, which takes half of ld's time. mold 1.10 is faster still, but with some sizes of code it
-# makes a program that cannot be loaded, or never ends.
-add_library(helenus_quick_link INTERFACE)
-target_link_options(helenus_quick_link INTERFACE -fno-lto -Wl,--build-id=none)
-if(NOT CMAKE_CROSSCOMPILING)
+    target_link_options(helenus_flags INTERFACE -flto=auto -O2 -Wno-alloc-size-larger-than)
+    # ar and ranlib that can read such objects.
+    set(CMAKE_AR ${CMAKE_C_COMPILER_AR})
+    set(CMAKE_RANLIB ${CMAKE_C_COMPILER_RANLIB})
+elseif(NOT CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo AND NOT CMAKE_CROSSCOMPILING)
+    # The builds with tests link hundreds of programs, and gold takes half of ld's time. mold 1.10 is
+    # faster still, but with some sizes of code it makes a program that cannot be loaded.
     check_linker_flag(C -fuse-ld=gold HAVE_GOLD)
-endif()
-if(HAVE_GOLD)
-    target_link_options(helenus_quick_link INTERFACE -fuse-ld=gold)
+    if(HAVE_GOLD)
+        target_link_options(helenus_flags INTERFACE -fuse-ld=gold -Wl,--build-id=none)
+    endif()
 endif()
 
 # Optimisation by what the programs did when tools/train ran them: 9 % fewer instructions an

@@ -49,7 +49,6 @@ foreach(pair dashboard:grafana-dashboard.json alerts:prometheus-alerts.yml)
 endforeach()
 install(FILES ${watching} DESTINATION ${CMAKE_INSTALL_DATADIR}/helenus)
 add_custom_target(watching_files DEPENDS ${watching})
-add_dependencies(plain watching_files)
 
 # All that is installed or in the image: cmake --build build/release --target programs
 add_custom_target(programs ALL DEPENDS ${pages})

@@ -108,7 +108,7 @@ class Bench:
         path = given or os.environ.get(variable) or str(ROOT / f"build/release/bin/{name}")
         if not os.access(path, os.X_OK):
             raise Failure(f"{path} is no program; build it: {BUILD}")
-        if pathlib.Path(path).resolve().is_relative_to(ROOT / "build/try"):
+        if pathlib.Path(path).resolve().is_relative_to(ROOT / "build/check"):
             raise Failure(
                 f"{path} is the quick build of tools/try, not what is installed; "
                 f"build that: {BUILD}"

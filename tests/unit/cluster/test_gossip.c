@@ -1,5 +1,6 @@
 // Clusters of gossip machines in virtual time: how soon they agree, whom they hold for dead, and
 // that what is old never wins.
+/* Tiers: rest, and long with sanitizers. */
 #include "tests/unit/cluster/gossip_world.h"
 
 #include <setjmp.h>

@@ -1,5 +1,6 @@
 // Large clusters of gossip machines, in five datacenters and virtual time: what a node sends and to
 // how many, and that this is enough to know who lives. GOSSIP_NODES=1000 has them at that size.
+/* Tiers: quick, and long with sanitizers. */
 #include "server/cluster/gossip/gossip.h"
 
 #include <setjmp.h>

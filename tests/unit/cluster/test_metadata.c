@@ -1,5 +1,6 @@
 /* The metadata log in a world of its own (metadata_world.h): nodes join, change the schema at one
  * time, are cut off and killed. */
+/* Tiers: rest, and long with sanitizers. */
 #include "tests/unit/cluster/metadata_world.h"
 
 #include <setjmp.h>

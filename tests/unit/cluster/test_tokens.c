@@ -1,4 +1,5 @@
 /* Tokens given to nodes that join one after another, and the choice of voters. */
+/* Tiers: rest, and long with sanitizers. */
 #include "server/cluster/metadata/metadata.h"
 
 #include <setjmp.h>

@@ -1,4 +1,5 @@
 /* What deleted rows cost a read of several replicas, in trips. */
+/* Tiers: rest, and long with sanitizers. */
 #include "tests/unit/coord/read_world.h"
 
 #include "cql/data/consistency.h"

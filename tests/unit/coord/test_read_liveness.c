@@ -1,5 +1,6 @@
 /* Reads from every combination of fast, slow, silent and failing replicas, in virtual time. A read
  * must succeed if enough replicas are fast or slow. In any case it must send few messages. */
+/* Tiers: rest, and long with sanitizers. */
 #include "tests/unit/coord/read_world.h"
 
 #include "server/cluster/features.h"

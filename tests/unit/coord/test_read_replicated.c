@@ -3,6 +3,7 @@
  * any order, late, or not at all. What the sink gets has to be what one node that saw everything
  * would give: wherever the level of the writes and that of the read overlap, and whatever gets lost
  * on the way. */
+/* Tiers: quick, and long with sanitizers. */
 #include "server/coord/latency.h"
 #include "server/coord/read_priv.h"
 #include "server/coord/window.h"

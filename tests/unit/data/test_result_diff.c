@@ -1,5 +1,6 @@
 // What a replica lacks of the merge, put over what it has, gives the merge; a replica that has it
 // all lacks nothing.
+/* Tiers: rest, and long with sanitizers. */
 #include "cql/data/result_diff.h"
 
 #include "cql/data/bucket.h"

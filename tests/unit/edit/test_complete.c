@@ -1,6 +1,7 @@
 /* What is offered where. complete_cases.def has the texts; most of its answers are the real cqlsh's
  * for the same schema (those marked OWN differ on purpose, and say why). A text goes up to the
  * cursor, which stands at `|` when something follows it. */
+/* Tiers: quick, and long with sanitizers. */
 #include "client/edit/complete.h"
 
 #include <setjmp.h>

@@ -3,6 +3,7 @@
  * the receivers and arguments of later calls, so the test needs no knowledge of a new class.
  *
  * SEED and ROUNDS in the environment choose another or a longer run. TRACE prints each body. */
+/* Tiers: rest, and long with sanitizers. */
 #include "cql/func/java/java.h"
 #include "cql/types/value.h"
 

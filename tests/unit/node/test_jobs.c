@@ -1,4 +1,5 @@
 // Background jobs spare the clients: rests between steps, unless one is urgent.
+/* Tiers: quick, and long with sanitizers. */
 #include "tests/unit/node/world.h"
 
 #include "server/shard/admin_call.h"

@@ -1,6 +1,7 @@
 // Transactions in random schedules (joint_world.h). SCHEDULES=N says how many, SEED=N from which
 // one on; TRACE=1 prints all messages. With PLANTS=N each plant is looked for in so many from the
 // first one on, and the seed printed that joint_world.h is to name for it.
+/* Tiers: quick, and long with sanitizers. */
 #include "tests/unit/paxos/joint_world.h"
 
 #include <inttypes.h>

@@ -1,5 +1,6 @@
 /* Rounds in virtual time: many histories without a violation, and one found soon whenever a rule is
  * left out. HISTORIES=N and SEED=N run others. */
+/* Tiers: quick, and long with sanitizers. */
 #include "tests/unit/paxos/round_world.h"
 
 #include "cql/base/bytes.h"

@@ -1,5 +1,6 @@
 /* The scheduler, in virtual weeks: nothing is ever overdue that could have been repaired, never
  * more at once than allowed, the overdue first. */
+/* Tiers: rest, and long with sanitizers. */
 #include "repair/schedule.h"
 
 #include "tests/unit/repair/schedule_world.h"

@@ -1,6 +1,7 @@
 /* Repair sessions over replicas that have missed some writes, with everything that can go wrong on
  * the way: after them all have the same, which is the merge of all that was ever written, and a
  * second session moves nothing. */
+/* Tiers: rest, and long with sanitizers. */
 #include "tests/unit/repair/repair_cluster.h"
 
 #include <setjmp.h>

@@ -1,5 +1,6 @@
 /* Automatic repair in whole nodes: the same units on every node, settings by name, and rows brought
  * level without anyone asking. (When and in which order: tests/unit/repair/test_schedule.c.) */
+/* Tiers: rest, and long with sanitizers. */
 #include "server/repairer/auto_repair.h"
 
 #include "repair/record.h"

@@ -1,5 +1,6 @@
 // Repairs purge Paxos state, on three whole nodes. The votes are put there by hand, as a proposer
 // that has died halfway would have left them.
+/* Tiers: quick, and long with sanitizers. */
 #include "cql/schema/rounds.h"
 #include "server/paxos/ask.h"
 #include "server/paxos/cells.h"

@@ -1,5 +1,6 @@
 /* Repair and streaming of a table that is too large for one session, coordinated by a node that has
  * none of it. */
+/* Tiers: rest, and long with sanitizers. */
 #include "server/repairer/repairer_priv.h"
 #include "tests/unit/repairer/repair_world.h"
 

@@ -1,6 +1,7 @@
 /* Deletions that some replica has missed: with tombstone_gc repair they are kept until a repair
  * with all replicas, so nothing comes back; what that repair recorded outlives the process. Three
  * whole nodes, see repair_world.h. */
+/* Tiers: rest, and long with sanitizers. */
 #include "repair/record.h"
 #include "storage/horizon.h"
 #include "tests/unit/repairer/repair_world.h"

@@ -1,4 +1,5 @@
 /* Repair between three whole nodes: they are made to differ, repaired, and compared, row by row. */
+/* Tiers: rest, and long with sanitizers. */
 #include "server/repairer/repairer_priv.h"
 #include "storage/horizon.h"
 #include "tests/unit/repairer/repair_world.h"

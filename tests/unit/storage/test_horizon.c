@@ -1,5 +1,6 @@
 /* Horizons: which mode gives which, intervals against an array of single tokens, holds, ranges, and
  * what a store purges by them. */
+/* Tiers: rest, and long with sanitizers. */
 #include "storage/horizon.h"
 
 #include "cql/base/prng.h"

@@ -2,6 +2,7 @@
  * steps between writes, searches and crashes. Few values and many rows make entries go stale and
  * come back all the time. Each rule of storage/index/README.md has a planted bug that this must
  * find. */
+/* Tiers: rest, and long with sanitizers. */
 #include "tests/unit/storage/index_fixture.h"
 
 #include "storage/index/index_priv.h"

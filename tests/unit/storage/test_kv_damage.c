@@ -1,5 +1,6 @@
 /* Whatever happens to a page of an environment, each answer is right or an error, also after more
  * has been written. HELENUS_TRIALS sets how many random damages are tried. */
+/* Tiers: rest, and rest with sanitizers. */
 #include "tests/unit/storage/fixture.h"
 
 #include "cql/base/prng.h"

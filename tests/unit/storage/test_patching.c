@@ -1,4 +1,5 @@
 /* A damaged branch or leaf page costs only the rows below it, in each kind of tree. */
+/* Tiers: quick, and long with sanitizers. */
 #include "tests/unit/storage/index_fixture.h"
 
 #include "storage/jobs/copy_job.h"

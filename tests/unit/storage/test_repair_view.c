@@ -1,5 +1,6 @@
 /* What repair sees of a level: sums, entries, rows; that they do not depend on how they are asked
  * for; damage. */
+/* Tiers: rest, and long with sanitizers. */
 #include "tests/unit/storage/fixture.h"
 
 #include "storage/level/level.h"

@@ -1,5 +1,6 @@
 /* What a store promises besides right answers: limits, full disks, damage that is told, tables
  * emptied, state kept, memory bounded. */
+/* Tiers: rest, and rest with sanitizers. */
 #include "tests/unit/storage/fixture.h"
 
 #include "storage/level/level.h"

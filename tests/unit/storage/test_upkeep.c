@@ -1,5 +1,6 @@
 /* What walks do for blocks: a file of before is converted, `compression` takes effect, dictionaries
  * forget what was deleted, damage becomes a hole, and what expires brings a walk about. */
+/* Tiers: rest, and long with sanitizers. */
 #include "tests/unit/storage/fixture.h"
 
 #include "storage/jobs/copy_job.h"
