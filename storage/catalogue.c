@@ -87,9 +87,10 @@ static int compare_kept(const void *a, const void *b)
 
 bool kept_list_has(const struct kept_list *l, const struct level_table *t)
 {
-    return t && l->count &&
-           bsearch(&(struct kept_table){t->id, t->incarnation}, l->tables, l->count,
-                   sizeof *l->tables, compare_kept);
+    if (!t || !l->count)
+        return false;
+    struct kept_table key = {t->id, t->incarnation};
+    return bsearch(&key, l->tables, l->count, sizeof *l->tables, compare_kept);
 }
 
 struct kept_list kept_list_copy(const struct kept_list *l)
