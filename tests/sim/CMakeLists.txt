@@ -46,6 +46,8 @@ list(APPEND wraps store_tree_sums leaf_stretch_at leaf_walk_next run_sums_step r
     runs_show store_tree_entries run_list_replace runs_others_horizon_s run_reader_begin)
 # For sim_stretches.c.
 list(APPEND wraps stretch_memory_note_write stretches_compare)
+# For sim_files.c.
+list(APPEND wraps readdir closedir)
 # For plant_queries.c.
 list(APPEND wraps select_allow_reads select_next_read)
 # For check_invariants.c.
@@ -73,6 +75,8 @@ function(simulate name)
     set_tests_properties(${name} PROPERTIES TIMEOUT 900)
 endfunction()
 simulate(sim --seeds ${seeds})
+helenus_test(sim_repeats sim TIER quick NEEDS helenus-sim COMMAND ${HELENUS_PYTHON}
+    ${CMAKE_CURRENT_SOURCE_DIR}/repeats.py $<TARGET_FILE:helenus-sim>)
 # Mixes that chance would seldom give so few seeds.
 simulate(sim_space --space --seeds 2)
 simulate(sim_pressure --pressure --seeds 6)

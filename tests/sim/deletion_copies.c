@@ -21,7 +21,7 @@ static bool insist(struct hunt *h, struct sim_node *n, const char *name, json_t 
 void copies_command(struct hunt *h, const char *name, json_t *args)
 {
     struct sim_node *n = hunt_draw_node(h, ALL_NODES);
-    json_object_set_new(args, "directory", json_string(h->location));
+    json_object_set_new(args, "directory", json_string(SIM_BACKUPS));
     for (int i = 0; !insist(h, n, name, json_deep_copy(args)); i++) {
         if (i == TRIES_MAX)
             hunt_fail(h, "%s keeps failing: %s", name, operator_answer());

@@ -72,10 +72,10 @@ const struct old_source source_commit_log = {
 
 /* --- The logs of a continuous backup ---------------------------------------------------------- */
 
-static json_t *continuous_backup(const struct hunt *h)
+static json_t *continuous_backup(void)
 {
     return json_pack("{s:b,s:s,s:s,s:s}", "continuous", true, "keep", "300d", "base_interval",
-                     "100d", "directory", h->location);
+                     "100d", "directory", SIM_BACKUPS);
 }
 
 /* Returns a moment at which no statement runs, by any clock. */
@@ -90,7 +90,7 @@ static struct moment quiet_moment(struct hunt *h)
 
 static void archive_target(struct hunt *h)
 {
-    copies_command(h, "backup", continuous_backup(h));
+    copies_command(h, "backup", continuous_backup());
     write_target(h);
     h->before_deletion = quiet_moment(h);
 }
@@ -108,7 +108,7 @@ static void archive_late_write(struct hunt *h)
         sim_trace(h->sim, "operator: a slow base begins");
         h->sim->stalls_backups = true;
         h->base = (struct sim_command){.node = h->holder, .name = "backup", .done = base_done};
-        sim_admin_post(&h->base, continuous_backup(h));
+        sim_admin_post(&h->base, continuous_backup());
         operator_wait(h->sim, 5 * SECOND_US);
     }
     write_target_again(h);
@@ -134,7 +134,7 @@ static void restore_moments(struct hunt *h)
     while (h->base.request)
         sim_step(h->sim);
     if (hunt_chance(h, 20))
-        copies_command(h, "backup", continuous_backup(h));
+        copies_command(h, "backup", continuous_backup());
     restore_moment(h, quiet_moment(h), "ks.after_purge");
     h->was_seen |= (restore_moment(h, h->before_deletion, "ks.before_deletion") & ROW(TARGET)) != 0;
     operator_command(h->holder, "disablecontinuousbackup", json_object());

@@ -8,7 +8,6 @@
  *
  * A tombstone that step 3 has left must be purged once the copy has arrived. */
 #include "tests/sim/deletions_priv.h"
-#include "tests/unit/storage/remove_directory.h"
 
 #include <stdio.h>
 
@@ -80,7 +79,6 @@ void deletions_options(struct sim *s)
     h->grace = h->first_grace = draw_grace(h);
     h->first_key = (uint32_t)hunt_between(h, 0, 99) * 10;
     rows_add(h, 0);
-    snprintf(h->location, sizeof h->location, "%s/backups", s->directory);
     draw_cluster(h, &s->options);
     if (sim_has(s, MIX(RUNS)) && s->seed % 4)
         runs_let_live(&s->options);
@@ -232,7 +230,6 @@ void deletions_run(struct sim *s)
     s->phase = SIM_END;
     for (uint32_t i = 0; i < s->options.nodes_count; i++)
         sim_node_kill(&s->nodes[i], false);
-    remove_directory(h->location);
     h->sim = NULL;
 }
 

@@ -85,7 +85,6 @@ struct hunt {
     struct moment before_deletion;
     enum { LATE_HINT, LATE_RESTORE } late_write;
     struct sim_command base; /* a base backup that overlaps the purge */
-    char location[128];
 };
 
 struct old_source {

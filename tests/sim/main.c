@@ -5,7 +5,6 @@
  * must leave the same trace. */
 #include "tests/sim/deletions.h"
 #include "tests/sim/sim.h"
-#include "tests/unit/storage/remove_directory.h"
 
 #include <malloc.h>
 #include <signal.h>
@@ -13,7 +12,6 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
-#include <sys/stat.h>
 #include <sys/time.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -53,25 +51,6 @@ static double seconds(void)
     return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 
-static const char *memory_directory(void)
-{
-    const char *own = getenv("HELENUS_SIM_DIRECTORY");
-    if (own)
-        return own;
-    return access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp";
-}
-
-static uint64_t run(uint64_t seed, const struct mix_wish *wish, bool trace, struct sim *s)
-{
-    char directory[80];
-    snprintf(directory, sizeof directory, "%s/helenus-sim-%d", memory_directory(), getpid());
-    if (mkdir(directory, 0700) != 0)
-        perror(directory);
-    uint64_t hash = sim_run(seed, &(struct sim_how){*wish, directory, trace}, s);
-    rmdir(directory);
-    return hash;
-}
-
 static void run_seed(const struct options *o, uint64_t seed, struct progress *p)
 {
     static struct sim s;
@@ -82,8 +61,8 @@ static void run_seed(const struct options *o, uint64_t seed, struct progress *p)
     p->wish = o->wish;
     if (o->coverage_path)
         coverage_aim(o->coverage, seed, &p->wish);
-    uint64_t hash = run(seed, &p->wish, o->trace, &s);
-    if (seed % TWICE_EVERY == 0 && run(seed, &p->wish, o->trace, &s) != hash)
+    uint64_t hash = sim_run(seed, &p->wish, o->trace, &s);
+    if (seed % TWICE_EVERY == 0 && sim_run(seed, &p->wish, o->trace, &s) != hash)
         sim_fail(&s, "it took another course the second time");
     coverage_add(o->coverage);
     p->seeds++;
@@ -204,13 +183,6 @@ static int wait_for_job(struct pool *x, int *status, int *told)
     }
 }
 
-static void remove_rests(pid_t pid)
-{
-    char directory[80];
-    snprintf(directory, sizeof directory, "%s/helenus-sim-%d", memory_directory(), pid);
-    remove_directory(directory);
-}
-
 static void end_jobs(struct pool *x)
 {
     for (int i = 0; i < (int)x->o->jobs; i++) {
@@ -218,7 +190,7 @@ static void end_jobs(struct pool *x)
             continue;
         kill(x->pids[i], SIGKILL);
         waitpid(x->pids[i], NULL, 0);
-        remove_rests(x->pids[i]);
+        sim_files_remove(x->pids[i]);
         x->pids[i] = 0;
     }
 }
@@ -265,7 +237,7 @@ static int run_all(const struct options *o)
         x.pids[job] = 0;
         if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
             continue;
-        remove_rests(pid);
+        sim_files_remove(pid);
         failures++;
         say_failure(o, &x.all->jobs[job], status);
         if (o->plant)

@@ -18,6 +18,8 @@
 #include "storage/log/disk.h"
 #include "tests/sim/coverage.h"
 
+#include <sys/types.h>
+
 enum {
     /* A cluster has so many at most, and with --large so many. */
     SIM_NODES_FEW = 7,
@@ -665,7 +667,6 @@ struct sim {
     bool left_out_is_back;
     uint32_t nodes_made; /* options.nodes_count at the beginning, and clones */
     struct sim_repair *repairs;
-    const char *directory;
     struct schema *schema; /* with the oracle */
     struct sim_ring ring;
     uint32_t move_step; /* sim_move.c */
@@ -688,15 +689,17 @@ struct sim {
     } counts;
 };
 
-struct sim_how {
-    struct mix_wish wish;
-    /* These do not change the course. */
-    const char *directory;
-    bool trace;
-};
+/* sim_files.c: creates the run's directory and enters it; leaves and removes it; removes that of a
+ * process that has ended. */
+void sim_files_begin(void);
+void sim_files_end(void);
+void sim_files_remove(pid_t pid);
+/* The location of the run's backups. It must be absolute, and the same in every process. */
+#define SIM_BACKUPS "/proc/self/cwd/backups"
+
 /* The whole of one seed; exits the process with a message when a check fails. Returns the hash of
  * its trace. */
-uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s);
+uint64_t sim_run(uint64_t seed, const struct mix_wish *wish, bool trace, struct sim *s);
 /* Runs the next event, and the checks that are due after it. */
 void sim_step(struct sim *s);
 void sim_options_draw(struct sim *s, const struct mix_wish *wish);

@@ -77,8 +77,7 @@ void sim_node_init(struct sim *s, uint32_t index)
     if (index < o->nodes_count - o->late_nodes)
         n->features = o->old_features;
     arena_init(&n->arena, 0);
-    snprintf(n->directory, sizeof n->directory, "%s/n%u", s->directory, index);
-    remove_directory(n->directory);
+    snprintf(n->directory, sizeof n->directory, "n%u", index);
     if (mkdir(n->directory, 0700) != 0)
         sim_fail(s, "cannot make %s", n->directory);
     n->disk = disk_sim_new();

@@ -3,7 +3,6 @@
 #include "tests/sim/faults.h"
 #include "tests/sim/rehearsal.h"
 #include "tests/sim/sim_vectors.h"
-#include "tests/unit/storage/remove_directory.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -141,7 +140,7 @@ void sim_fail(struct sim *s, const char *fmt, ...)
     describe_options(s);
     describe_nodes(s);
     fflush(stdout);
-    remove_directory(s->directory);
+    sim_files_end();
     _exit(1);
 }
 
@@ -342,19 +341,19 @@ static void run_workloads(struct sim *s)
         sim_sleep_through(s);
 }
 
-uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s)
+uint64_t sim_run(uint64_t seed, const struct mix_wish *wish, bool trace, struct sim *s)
 {
     memset(s, 0, sizeof *s); /* it is too large for a literal on the stack */
     s->seed = seed;
-    s->directory = how->directory;
-    s->trace = how->trace;
+    s->trace = trace;
     s->now_us = 1000000;
     s->events_max = 20000000;
     prng_init(&s->schedule, seed ^ 0x5c4ed);
     prng_init(&s->network, seed ^ 0x2e7);
     prng_init(&s->faults, seed ^ 0xfa017);
     prng_init(&s->work, seed ^ 0x3023);
-    sim_options_draw(s, &how->wish);
+    sim_files_begin();
+    sim_options_draw(s, wish);
     sim_workloads_draw(s);
     sim_level_begin(s);
     coverage_begin();
@@ -406,5 +405,6 @@ uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s)
     if (s->schema)
         schema_unref(s->schema);
     free(s->heap);
+    sim_files_end();
     return hash;
 }

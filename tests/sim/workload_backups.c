@@ -11,7 +11,6 @@
 #include "server/backup/files/backups.h"
 #include "tests/sim/saved_rows.h"
 #include "tests/sim/tables.h"
-#include "tests/unit/storage/remove_directory.h"
 
 #include <glob.h>
 #include <stdio.h>
@@ -40,7 +39,6 @@ struct model {
     struct sim_command command;
     uint32_t last_node;
     uint64_t commands;
-    char location[128];
 };
 
 static struct model *model(struct sim *s)
@@ -52,8 +50,6 @@ static void begin(struct sim *s)
 {
     struct model *m = model(s);
     saved_rows_init(&m->rows, "saved");
-    snprintf(m->location, sizeof m->location, "%s/backups", s->directory);
-    remove_directory(m->location);
     mix_set odd_times = MIX(ABSENCES) | MIX(WRONG_CLOCK) | MIX(CLOCK_LEAPS) | MIX(AGES);
     m->is_continuous = !(s->options.mix & odd_times) && sim_chance(&s->work, 50);
 }
@@ -61,11 +57,6 @@ static void begin(struct sim *s)
 static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
 {
     return saved_rows_setup(s, &model(s)->rows, i, text, text_bytes);
-}
-
-static void end(struct sim *s)
-{
-    remove_directory(model(s)->location);
 }
 
 static const struct sim_table_kind tables[] = {
@@ -82,10 +73,10 @@ static const struct sim_table_kind tables[] = {
 static sim_action operate;
 
 /* A backup must find a missing piece by itself, but a damaged one only after a verification. */
-static void note_damage(struct sim *s)
+static void note_damage(void)
 {
     struct backup_io io = {
-        .place.location = model(s)->location, .task = IO_NOTE_DAMAGE, .is_damaged = true};
+        .place.location = SIM_BACKUPS, .task = IO_NOTE_DAMAGE, .is_damaged = true};
     backup_io_reset(&io);
     backups_work(&io);
     ensure(io.err == OK);
@@ -94,13 +85,11 @@ static void note_damage(struct sim *s)
 
 static void damage_pieces(struct sim *s)
 {
-    char pattern[160];
     glob_t found;
     bool truncates = sim_chance(&s->work, 50);
     if (truncates)
-        note_damage(s);
-    snprintf(pattern, sizeof pattern, "%s/pieces/*/*", model(s)->location);
-    bool has_any = glob(pattern, 0, NULL, &found) == 0;
+        note_damage();
+    bool has_any = glob(SIM_BACKUPS "/pieces/*/*", 0, NULL, &found) == 0;
     for (size_t i = 0; has_any && i < found.gl_pathc; i++)
         if (sim_chance(&s->work, truncates ? 50 : 10))
             ensure((truncates ? truncate(found.gl_pathv[i], 3) : unlink(found.gl_pathv[i])) == 0);
@@ -258,7 +247,7 @@ static void operate(struct sim *s, void *ctx, uint64_t n)
     char text[256] = "";
     json_dumpb(args, text, sizeof text - 1, 0);
     sim_trace(s, "operator: node %u: %s", node->index, text);
-    json_object_set_new(args, "directory", json_string(m->location));
+    json_object_set_new(args, "directory", json_string(SIM_BACKUPS));
     m->commands++;
     if (m->stage != TO_RESTORE && sim_chance(&s->work, 25))
         sim_in(s, sim_between(&s->work, 1000, 3000000), interrupt, NULL, m->commands);
@@ -332,5 +321,4 @@ const struct sim_workload workload_backups = {
     .next = next,
     .done = done,
     .verify = verify,
-    .end = end,
 };

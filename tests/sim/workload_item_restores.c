@@ -5,7 +5,6 @@
  * and none that was written later. A restore into `source`, whose TTL would delete the items again,
  * or into `other`, whose key attribute has another name, must never succeed. */
 #include "tests/sim/sim_http.h"
-#include "tests/unit/storage/remove_directory.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,24 +28,11 @@ struct model {
     enum stage stage;
     bool has_begun, is_busy;
     struct sim_command command;
-    char location[128];
 };
 
 static struct model *model(struct sim *s)
 {
     return s->models[MODEL_ITEM_RESTORES];
-}
-
-static void begin(struct sim *s)
-{
-    struct model *m = model(s);
-    snprintf(m->location, sizeof m->location, "%s/item-backups", s->directory);
-    remove_directory(m->location);
-}
-
-static void end(struct sim *s)
-{
-    remove_directory(model(s)->location);
 }
 
 /* The other operators count on being the only ones who back up and restore. */
@@ -117,7 +103,7 @@ static void post_command(struct sim *s, struct sim_node *node)
     snprintf(args, sizeof args,
              "{\"keyspaces\":[\"dynamodb%s\"],\"directory\":\"%s\",\"consistency\":\"ALL\","
              "\"tag\":\"b%u\"%s}",
-             m->stage == TO_BACK_UP ? "" : ".source", m->location, copy->tag, into);
+             m->stage == TO_BACK_UP ? "" : ".source", SIM_BACKUPS, copy->tag, into);
     m->command = (struct sim_command){.node = node,
                                       .name = m->stage == TO_BACK_UP ? "backup" : "restorebackup",
                                       .done = command_done};
@@ -231,10 +217,8 @@ const struct sim_workload workload_item_restores = {
     .feature = MIX(DYNAMODB),
     .model = MODEL_ITEM_RESTORES,
     .model_bytes = sizeof(struct model),
-    .begin = begin,
     .setup = setup,
     .next = next,
     .done = done,
     .verify = verify,
-    .end = end,
 };
