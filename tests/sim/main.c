@@ -1,8 +1,8 @@
 /* helenus-sim: runs seeds, each a whole history of a cluster, and says which fail and how to repeat
  * them. usage() has the options.
  *
- * Each job is a process of its own, so that a crash costs one seed. Every 16th seed runs twice and
- * must leave the same trace. */
+ * Each seed is a process of its own, so that a crash costs one seed, and no static variable carries
+ * anything from one seed to the next. Every 16th seed runs twice and must leave the same trace. */
 #include "tests/sim/deletions.h"
 #include "tests/sim/sim.h"
 
@@ -29,19 +29,13 @@ struct options {
     struct coverage_counts *coverage;
     double began_s;
 };
-/* Of each job. */
+/* Of each job, in memory that its processes share with their parent. */
 struct progress {
     uint64_t at; /* the one under way, by its turn */
     struct mix_wish wish;
     uint64_t seeds, operations, ok, refused, unknown, kills, faults, auto_repairs, moves, gone,
         cancels, wrecks, placed, rows, reads, pages, events;
     uint64_t course; /* the sum of the hashes: one change of the course shows */
-};
-
-/* What jobs and parent share. */
-struct shared {
-    _Atomic uint64_t next; /* the turn that no job has taken yet: some seeds take much longer */
-    struct progress jobs[JOBS_MAX];
 };
 
 static double seconds(void)
@@ -51,6 +45,13 @@ static double seconds(void)
     return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 
+static void choose_wish(const struct options *o, uint64_t seed, struct progress *p)
+{
+    p->wish = o->wish;
+    if (o->coverage_path)
+        coverage_aim(o->coverage, seed, &p->wish);
+}
+
 static void run_seed(const struct options *o, uint64_t seed, struct progress *p)
 {
     static struct sim s;
@@ -58,9 +59,6 @@ static void run_seed(const struct options *o, uint64_t seed, struct progress *p)
     setitimer(ITIMER_PROF,
               &(struct itimerval){.it_value.tv_sec = SEED_SECONDS_MAX * (1 + sim_large / 32)},
               NULL);
-    p->wish = o->wish;
-    if (o->coverage_path)
-        coverage_aim(o->coverage, seed, &p->wish);
     uint64_t hash = sim_run(seed, &p->wish, o->trace, &s);
     if (seed % TWICE_EVERY == 0 && sim_run(seed, &p->wish, o->trace, &s) != hash)
         sim_fail(&s, "it took another course the second time");
@@ -83,26 +81,6 @@ static void run_seed(const struct options *o, uint64_t seed, struct progress *p)
     p->pages += s.counts.pages;
     p->events += s.events_count;
     p->course += hash;
-}
-
-static void run_job(const struct options *o, struct shared *all, struct progress *p)
-{
-    while ((o->seconds == 0 || seconds() - o->began_s < (double)o->seconds) &&
-           (p->at = all->next++) < o->seeds)
-        run_seed(o, o->seed + p->at, p);
-}
-
-static pid_t start_job(const struct options *o, struct shared *all, int job)
-{
-    fflush(stdout);
-    pid_t pid = fork();
-    if (pid == 0) {
-        prctl(PR_SET_PDEATHSIG, SIGKILL);
-        run_job(o, all, &all->jobs[job]);
-        fflush(stdout);
-        exit(0);
-    }
-    return pid;
 }
 
 static void print_sum(const struct progress *all, int jobs, uint64_t failures, double took_s)
@@ -147,16 +125,36 @@ static void print_sum(const struct progress *all, int jobs, uint64_t failures, d
 
 struct pool {
     const struct options *o;
-    struct shared *all;
+    struct progress *jobs;
+    uint64_t begun;       /* seeds */
     pid_t pids[JOBS_MAX]; /* 0: it has ended */
     sigset_t signals;
+    double reported_s; /* when the progress was last printed */
 };
 
-static void print_progress(const struct pool *x)
+/* Gives the job the next seed, unless none is to be begun. */
+static void start_job(struct pool *x, int job)
 {
-    uint64_t begun = x->all->next;
-    fprintf(stderr, "%llu of %llu seeds started after %.0f s\n",
-            (unsigned long long)(begun < x->o->seeds ? begun : x->o->seeds),
+    const struct options *o = x->o;
+    if (x->begun == o->seeds || (o->seconds && seconds() - o->began_s >= (double)o->seconds))
+        return;
+    struct progress *p = &x->jobs[job];
+    p->at = x->begun++;
+    choose_wish(o, o->seed + p->at, p);
+    fflush(stdout);
+    x->pids[job] = fork();
+    ensure(x->pids[job] >= 0);
+    if (x->pids[job] == 0) {
+        prctl(PR_SET_PDEATHSIG, SIGKILL);
+        run_seed(o, o->seed + p->at, p);
+        exit(0);
+    }
+}
+
+static void print_progress(struct pool *x)
+{
+    x->reported_s = seconds();
+    fprintf(stderr, "%llu of %llu seeds started after %.0f s\n", (unsigned long long)x->begun,
             (unsigned long long)x->o->seeds, seconds() - x->o->began_s);
 }
 
@@ -173,9 +171,9 @@ static int wait_for_job(struct pool *x, int *status, int *told)
                 return i;
         if (pid > 0)
             continue;
-        int signal = sigtimedwait(&x->signals, NULL, &(struct timespec){.tv_sec = PROGRESS_S});
-        if (signal < 0)
+        if (seconds() - x->reported_s >= PROGRESS_S)
             print_progress(x);
+        int signal = sigtimedwait(&x->signals, NULL, &(struct timespec){.tv_sec = 1});
         if (signal == SIGINT || signal == SIGTERM) {
             *told = signal;
             return -1;
@@ -220,35 +218,36 @@ static void say_failure(const struct options *o, const struct progress *p, int s
 /* Returns the program's exit code. One that is told to end says what has passed so far. */
 static int run_all(const struct options *o)
 {
-    struct pool x = {.o = o};
-    x.all = mmap(NULL, sizeof *x.all, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    ensure(x.all != MAP_FAILED);
+    struct pool x = {.o = o, .reported_s = o->began_s};
+    x.jobs = mmap(NULL, JOBS_MAX * sizeof *x.jobs, PROT_READ | PROT_WRITE,
+                  MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    ensure(x.jobs != MAP_FAILED);
     sigemptyset(&x.signals);
     sigaddset(&x.signals, SIGCHLD);
     sigaddset(&x.signals, SIGINT);
     sigaddset(&x.signals, SIGTERM);
     sigprocmask(SIG_BLOCK, &x.signals, NULL); /* for jobs too: who waits for them ends them */
     for (int i = 0; i < (int)o->jobs; i++)
-        x.pids[i] = start_job(o, x.all, i);
+        start_job(&x, i);
     uint64_t failures = 0;
     int status, told = 0;
     for (int job; (job = wait_for_job(&x, &status, &told)) >= 0;) {
         pid_t pid = x.pids[job];
         x.pids[job] = 0;
-        if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
-            continue;
-        sim_files_remove(pid);
-        failures++;
-        say_failure(o, &x.all->jobs[job], status);
-        if (o->plant)
+        if (!WIFEXITED(status) || WEXITSTATUS(status) != 0) {
+            sim_files_remove(pid);
+            failures++;
+            say_failure(o, &x.jobs[job], status);
+        }
+        if (o->plant && failures)
             break;
-        if (failures < FAILURES_MAX && x.all->next < o->seeds)
-            x.pids[job] = start_job(o, x.all, job);
+        if (failures < FAILURES_MAX)
+            start_job(&x, job);
     }
     end_jobs(&x);
     bool lacks_pairs = (o->wish.forced & MIX(DELETIONS)) && coverage_print_deletions(o->coverage);
     coverage_print(o->coverage, false);
-    print_sum(x.all->jobs, (int)o->jobs, failures, seconds() - o->began_s);
+    print_sum(x.jobs, (int)o->jobs, failures, seconds() - o->began_s);
     return failures || (lacks_pairs && o->needs_all_pairs) ? 1 : told ? 128 + told : 0;
 }
 
@@ -357,6 +356,7 @@ int main(int argc, char **argv)
     if (o.seeds > 1)
         return run_all(&o);
     static struct progress p; /* in this very process, for a debugger */
+    choose_wish(&o, o.seed, &p);
     run_seed(&o, o.seed, &p);
     print_sum(&p, 1, 0, seconds() - o.began_s);
     return 0;
