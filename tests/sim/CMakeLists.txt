@@ -127,27 +127,8 @@ if(NOT HELENUS_SANITIZE)
     simulate(sim_deletion_pairs --deletions --all-pairs --seeds 480)
     simulate(sim_more --seed 9 --seeds 4)
     simulate(sim_large --large 20 --seeds 2)
-    # Cheap bugs of different checks. Most seeds find them, and each may take 500.
     helenus_test(sim_plants sim TIER rest NEEDS helenus-sim COMMAND ${HELENUS_PYTHON}
-        ${CMAKE_CURRENT_SOURCE_DIR}/plants.py $<TARGET_FILE:helenus-sim> --jobs 1
-        ack-before-sync acknowledged-one-short hint-dropped no-fence promise-forgotten far-rows-ignored
-        counter-sent-again entries-kept no-speculation parked-read-without-timer
-        snapshot-before-flush only-recent-writes-repaired
-        purge-passes-floor floor-not-raised written-below-floor
-        old-proposal-carried late-without-tombstones old-hint-taken
-        old-batch-taken old-log-replayed old-archive-replayed import-unwarned
-        lowered-grace-forgotten forced-purge-forgotten hint-not-noted restore-not-noted
-        credit-too-long expired-by-clock outlived-by-own-ttl long-ttl-taken raise-unconfirmed
-        limit-without-look bound-without-credit look-too-soon
-        unavailable-unreported unavailable-kept behind-unreported
-        first-entries-trusted cut-unnoticed
-        candidates-asked-once ranked-twice rounds-not-reserved first-votes-unnoted
-        unknown-as-refused item-read-at-one item-condition-ignored token-ignored seal-ignored
-        streams-share-tag drop-unsettled
-        record-skipped generation-kept item-not-indexed expiry-unconditional expiry-unmarked
-        expiry-overlooks tokens-bar-start
-        cut-off-before-merge stale-correction purge-ignores-runs lost-run-uncovers
-        stretch-hides-row stretch-hides-tombstone)
+        ${CMAKE_CURRENT_SOURCE_DIR}/plants.py $<TARGET_FILE:helenus-sim> --jobs 1 --tier rest)
     set_tests_properties(sim_plants PROPERTIES TIMEOUT 900)
     set_tests_properties(sim_deletion_pairs sim_plants PROPERTIES COST 100)
 endif()

@@ -15,7 +15,7 @@ static const struct {
     const char *name;
     const char *mix;
 } plants[] = {
-#define X(name, text, mix) {text, mix},
+#define X(name, text, tier, seed, mix) {text, mix},
 #include "tests/sim/plants.def"
 #undef X
 };

@@ -892,7 +892,7 @@ void check_trees(struct sim *s);
 /* --- Planted bugs ----------------------------------------------------------------------------- */
 
 enum plant {
-#define X(name, text, mix) PLANT_##name,
+#define X(name, ...) PLANT_##name,
 #include "tests/sim/plants.def"
 #undef X
     PLANT_COUNT
