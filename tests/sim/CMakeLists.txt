@@ -46,6 +46,9 @@ list(APPEND wraps store_tree_sums leaf_stretch_at leaf_walk_next run_sums_step r
     runs_show store_tree_entries run_list_replace runs_others_horizon_s run_reader_begin)
 # For sim_stretches.c.
 list(APPEND wraps stretch_memory_note_write stretches_compare)
+# For sim_stream.c, sim_situations.c and deletion_expiry.c.
+list(APPEND wraps store_take_piece store_take_mutation batch_replay_note_stored result_diff
+    store_sums_ask)
 # For sim_files.c.
 list(APPEND wraps readdir closedir)
 # For plant_queries.c.
@@ -88,15 +91,6 @@ simulate(sim_nodetool --only --no-faults --nodetool --ddl --runs --seeds 6)
 simulate(sim_lookups --only --small --lookups --seeds 2)
 simulate(sim_vectors --only --small --vectors --snapshots --seeds 3)
 simulate(sim_vector_restarts --only --one-node --vectors --kills --nodetool --seeds 4)
-# A streamed piece is larger than a memtable.
-simulate(sim_large_piece --only --small --vectors --token-moves --seed 24000)
-# Hints become logged batches shortly before they are too old.
-simulate(sim_old_hints --small --directories --absences --vectors --seed 191)
-# A move and an outdated table each make distant Paxos rounds start again.
-simulate(sim_restarted_rounds --backups --seed 40)
-# A streamed partition has old and recent rows, and the memtable has room for only one of them.
-simulate(sim_recent_copies --only --small --runs --joins --repairs --registers --collections
-    --seed 950000)
 simulate(sim_dynamodb --only --small --dynamodb --seeds 3)
 simulate(sim_dynamodb_ring --only --small --dynamodb --joins --directories --no-faults --seeds 2)
 simulate(sim_dynamodb_purges --only --small --dynamodb --short-grace --floors --no-faults --seeds 1)
@@ -112,15 +106,25 @@ simulate(sim_queries --only --small --queries --partitions --no-one-node --seeds
 simulate(sim_queries_upgrade --only --small --queries --upgrade --no-one-node --seeds 8)
 simulate(sim_cidrs --only --small --cidrs --seeds 3)
 simulate(sim_repair_console --only --small --rows --kills --repair-console --seeds 2)
-simulate(sim_cidr_drain --small --token-moves --cidrs --seed 115000185)
 simulate(sim_held_formats --only --upgrade --ddl --access --seeds 3)
-# Repair meets decisions from before and after the feature that clears votes.
-simulate(sim_votes_across_upgrade --cas --upgrade --seed 7700482)
 simulate(sim_rehearsal --rehearsal --seeds 2)
 simulate(sim_deletions --deletions --cause forcecompact --seeds 12)
 simulate(sim_ttl_limits --deletions --cause ttl_limit --seeds 12)
-# A run deletes the last value without a TTL, for which a new TTL limit waits.
-simulate(sim_ttl_limit_with_runs --deletions --runs --no-datacenters --seed 74 --seeds 1)
+# Each of these ends with the first seed that reaches its row of situations.def.
+set(aimed --seeds 40 --only --small --no-faults --no-one-node)
+simulate(sim_large_piece --until PIECE_OVERFLOWS ${aimed} --no-datacenters --vectors --joins
+    --no-runs)
+simulate(sim_recent_copies --until MIXED_COPY_FILLS ${aimed} --no-datacenters --rows --indexed
+    --joins)
+simulate(sim_old_hints --until BATCH_URGENT ${aimed} --no-datacenters --rows --viewed --directories
+    --absences)
+simulate(sim_restarted_rounds --until ROUNDS_OUTDATED ${aimed} --datacenters --cas --alters --logged
+    --token-moves)
+simulate(sim_cidr_drain --until CHANGE_DRAINED ${aimed} --no-datacenters --registers --cidrs --kills)
+simulate(sim_repaired_votes --until VOTE_REPAIRED ${aimed} --no-datacenters --cas --repairs --kills)
+# Only in about half of such seeds does the limit depend on the repair's sweep. The first is one.
+simulate(sim_ttl_limit_with_runs --until TTL_LIMIT_SWEEPS --seed 5 --seeds 40 --deletions --runs
+    --no-datacenters --source hint --cause ttl_limit)
 if(NOT HELENUS_SANITIZE)
     # Five passes through all pairs of a source of old data and a cause of a purge. The long tier
     # runs more seeds of this test and of the next.

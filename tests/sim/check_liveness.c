@@ -410,5 +410,8 @@ void check_liveness(struct sim *s, const struct sim_op *op, const struct sim_ans
     else if (!a->lost && !sim_is_calm(s, op) && has_enough_nodes(s, op, NULL) &&
              find_exemption(&(struct outcome){s, op, a}, FAILURE) == EXEMPTION_COUNT)
         coverage_reach(SITUATION_SERVED_BY_QUORUM);
+    if (s->options.dcs_count > 1 && takes_rounds(s, op) &&
+        sim_tables_epoch(&s->nodes[op->node]) > op->tables_epoch)
+        coverage_reach_if(SITUATION_ROUNDS_OUTDATED, sim_is_changing(s));
     note_partitions(s, op, a);
 }

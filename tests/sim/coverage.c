@@ -9,6 +9,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* Those that a soak run must reach: see situations.def. */
+enum { SITUATIONS_SOAKED = SITUATION_PIECE_OVERFLOWS };
+
 static const char *const situation_texts[SITUATION_COUNT] = {
 #define X(name, text) text,
 #include "tests/sim/situations.def"
@@ -23,6 +26,25 @@ static const struct {
 #include "tests/sim/exemptions.def"
 #undef X
 };
+
+static int sought = -1;
+
+bool coverage_seek(const char *name)
+{
+    static const char *const names[SITUATION_COUNT] = {
+#define X(name, text) #name,
+#include "tests/sim/situations.def"
+#undef X
+    };
+    for (sought = SITUATION_COUNT - 1; sought >= 0 && strcmp(name, names[sought]) != 0;)
+        sought--;
+    return sought >= 0;
+}
+
+bool coverage_seeks(enum situation what)
+{
+    return sought == (int)what;
+}
 
 /* --- One run ---------------------------------------------------------------------------------- */
 
@@ -118,6 +140,11 @@ void coverage_add(struct coverage_counts *c)
         }
 }
 
+bool coverage_has_sought(const struct coverage_counts *c)
+{
+    return sought >= 0 && c->situations[sought] > 0;
+}
+
 void coverage_aim(const struct coverage_counts *c, uint64_t seed, struct mix_wish *w)
 {
     struct prng r;
@@ -170,7 +197,7 @@ uint32_t coverage_print_deletions(const struct coverage_counts *c)
 uint32_t coverage_print(const struct coverage_counts *c, bool all)
 {
     uint32_t reached = 0, pairs = 0, met = 0;
-    for (int i = 0; i < SITUATION_COUNT; i++) {
+    for (int i = 0; i < SITUATIONS_SOAKED; i++) {
         reached += c->situations[i] > 0;
         if (all && c->situations[i])
             printf("%8llu  %s\n", (unsigned long long)c->situations[i], situation_texts[i]);
@@ -189,6 +216,6 @@ uint32_t coverage_print(const struct coverage_counts *c, bool all)
     uint32_t unreached = all ? coverage_print_deletions(c) : 0;
     printf(
         "%llu seeds have reached %u of %d rare situations; %u of %u pairs of features have met\n",
-        (unsigned long long)c->seeds, reached, SITUATION_COUNT, met, pairs);
-    return SITUATION_COUNT - reached + pairs - met + above + unreached;
+        (unsigned long long)c->seeds, reached, SITUATIONS_SOAKED, met, pairs);
+    return SITUATIONS_SOAKED - reached + pairs - met + above + unreached;
 }

@@ -19,6 +19,11 @@ enum exemption {
     EXEMPTION_COUNT
 };
 
+/* Makes the situation with that name in situations.def the one that all runs of this process seek.
+ * Returns false if there is none. */
+bool coverage_seek(const char *name);
+bool coverage_seeks(enum situation what);
+
 /* --- Of the run that is under way --- */
 
 void coverage_begin(void);
@@ -45,6 +50,8 @@ struct coverage_counts;
 struct coverage_counts *coverage_open(const char *path);
 /* Adds the run that has just passed. */
 void coverage_add(struct coverage_counts *c);
+/* True if a situation is sought, and a run has reached it. */
+bool coverage_has_sought(const struct coverage_counts *c);
 /* Forces, in every other seed, two features that can meet and have not, if the wish allows any. */
 void coverage_aim(const struct coverage_counts *c, uint64_t seed, struct mix_wish *w);
 /* Prints a line, or with `all` each count and what is missing. Returns how much is missing; with

@@ -1,8 +1,11 @@
 /* Histories that try the rules of cql/schema/expiry.h, before the profile `deletions` turns to its
  * target. Each has a *witness*: a row that comes back, or is lost, if a rule is broken. */
 #include "cql/schema/expiry.h"
+#include "storage/repair_view.h"
+#include "storage/runs/runs.h"
 #include "tests/sim/deletions_priv.h"
 #include "tests/sim/faults.h"
+#include "tests/wrap.h"
 
 enum { PARTITION = 1, ROUNDS_MAX = 6 };
 
@@ -93,14 +96,30 @@ static void help_limit(struct hunt *h, int64_t skipped_s)
     operator_wait(h->sim, 8 * SECOND_US);
 }
 
+/* The witness is deleted then, so a value without a TTL in the level has its tombstone in a run. */
+static bool awaits_limit;
+
+WRAPS(store_sums_ask);
+uint64_t __wrap_store_sums_ask(struct store *s, const struct table *t,
+                               const struct token_set *tokens, const struct uuid *session,
+                               bool again)
+{
+    if (awaits_limit && table_ttl_stage(t) == TTL_AWAITS_BOUND && store_has_runs(s, t) &&
+        store_tree_expiry(s, t, 0, TREE_LEAVES, &(int64_t){0}, &(uint32_t){0}) == TREE_UNDYING)
+        coverage_reach(SITUATION_TTL_LIMIT_SWEEPS);
+    return __real_store_sums_ask(s, t, tokens, session, again);
+}
+
 static void await_limit(struct hunt *h)
 {
+    awaits_limit = true;
     for (int i = 0; !is_settled(h); i++) {
         if (i == ROUNDS_MAX)
             hunt_fail(h, "the TTL limit never comes into force");
         rows_check_table(h, "ks.t", &h->sets);
         help_limit(h, (2 * h->grace.seconds + h->grace.delay_s) << i);
     }
+    awaits_limit = false;
     operator_await_agreement(h->sim);
 }
 
@@ -114,7 +133,9 @@ static struct grace with_limit(const struct hunt *h, int64_t limit_s)
 
 static int64_t draw_long_ttl(struct hunt *h)
 {
-    return hunt_chance(h, 50) ? NO_TTL : 4 * (h->grace.seconds + h->grace.default_ttl_s);
+    return coverage_seeks(SITUATION_TTL_LIMIT_SWEEPS) || hunt_chance(h, 50)
+               ? NO_TTL
+               : 4 * (h->grace.seconds + h->grace.default_ttl_s);
 }
 
 static void delete_within_limit(struct hunt *h)
@@ -215,6 +236,8 @@ void expiry_try_limit(struct hunt *h)
         for (int k = 0; k < 2; k++)
             if (histories[i].finds[k] && plant_is_sought(histories[i].finds[k]))
                 chosen = i;
-    if (chosen < COUNT)
+    if (coverage_seeks(SITUATION_TTL_LIMIT_SWEEPS))
+        lower_limit(h);
+    else if (chosen < COUNT)
         histories[chosen].run(h);
 }

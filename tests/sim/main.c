@@ -24,7 +24,7 @@ struct options {
     uint64_t seed, seeds;
     uint64_t jobs, seconds; /* no seed is begun after so many; 0: no limit */
     bool trace, harmless, reports, needs_all_pairs;
-    const char *plant, *coverage_path, *source, *cause;
+    const char *plant, *coverage_path, *source, *cause, *until;
     struct mix_wish wish;
     struct coverage_counts *coverage;
     double began_s;
@@ -121,6 +121,15 @@ static void print_sum(const struct progress *all, int jobs, uint64_t failures, d
            (unsigned long long)failures, (double)t.seeds / took_s);
 }
 
+/* Returns true, and says so, if no seed has reached the situation of --until. */
+static bool lacks_situation(const struct options *o)
+{
+    bool lacks = o->until && !coverage_has_sought(o->coverage);
+    if (lacks)
+        printf("no seed has passed and reached the situation %s\n", o->until);
+    return lacks;
+}
+
 /* --- All jobs --------------------------------------------------------------------------------- */
 
 struct pool {
@@ -136,7 +145,8 @@ struct pool {
 static void start_job(struct pool *x, int job)
 {
     const struct options *o = x->o;
-    if (x->begun == o->seeds || (o->seconds && seconds() - o->began_s >= (double)o->seconds))
+    if (x->begun == o->seeds || coverage_has_sought(o->coverage) ||
+        (o->seconds && seconds() - o->began_s >= (double)o->seconds))
         return;
     struct progress *p = &x->jobs[job];
     p->at = x->begun++;
@@ -208,6 +218,8 @@ static void say_failure(const struct options *o, const struct progress *p, int s
         buf_printf(&flags, " --source %s", o->source);
     if (o->cause)
         buf_printf(&flags, " --cause %s", o->cause);
+    if (o->until)
+        buf_printf(&flags, " --until %s", o->until);
     if (sim_large)
         buf_printf(&flags, " --large %u", sim_large);
     printf("    repeat with: helenus-sim --seed %llu%.*s --trace\n", seed,
@@ -248,7 +260,9 @@ static int run_all(const struct options *o)
     bool lacks_pairs = (o->wish.forced & MIX(DELETIONS)) && coverage_print_deletions(o->coverage);
     coverage_print(o->coverage, false);
     print_sum(x.jobs, (int)o->jobs, failures, seconds() - o->began_s);
-    return failures || (lacks_pairs && o->needs_all_pairs) ? 1 : told ? 128 + told : 0;
+    return lacks_situation(o) || failures || (lacks_pairs && o->needs_all_pairs) ? 1
+           : told                                                                ? 128 + told
+                                                                                 : 0;
 }
 
 /* --- The command line ------------------------------------------------------------------------- */
@@ -259,6 +273,7 @@ static int usage(void)
           "[--messages]]\n"
           "                   [--FEATURE | --no-FEATURE]... [--only] [--no-faults] [--changes]\n"
           "                   [--large NODES] [--coverage FILE] [--plant BUG [--harmless]]\n"
+          "                   [--until SITUATION]\n"
           "                   [--deletions [--source NAME] [--cause NAME] [--all-pairs]]\n"
           "       helenus-sim --coverage FILE --report\n"
           "features:",
@@ -300,6 +315,7 @@ static bool read_option(struct options *o, char ***at, uint64_t *large)
         {"plant", .text = &o->plant},
         {"source", .text = &o->source},
         {"cause", .text = &o->cause},
+        {"until", .text = &o->until},
         {"all-pairs", .flag = &o->needs_all_pairs},
         {"coverage", .text = &o->coverage_path},
     };
@@ -328,6 +344,7 @@ static bool read_options(struct options *o, char **argv)
     sim_large = (uint32_t)large;
     return o->jobs >= 1 && o->jobs <= JOBS_MAX && o->seeds >= 1 &&
            (large == 0 || (large >= 4 * SIM_DCS_MAX && large <= SIM_NODES_MAX)) &&
+           (!o->until || (coverage_seek(o->until) && !o->coverage_path)) &&
            (!o->reports || o->coverage_path) &&
            (!o->source || deletion_pairs_choose(bytes_str(o->source))) &&
            (!o->cause || deletion_pairs_choose(bytes_str(o->cause))) &&
@@ -359,5 +376,5 @@ int main(int argc, char **argv)
     choose_wish(&o, o.seed, &p);
     run_seed(&o, o.seed, &p);
     print_sum(&p, 1, 0, seconds() - o.began_s);
-    return 0;
+    return lacks_situation(&o);
 }

@@ -1,5 +1,5 @@
 /* Bugs that would seldom show are looked for where they can. plants.def says which features their
- * runs have; here the cluster and the numbers are set. */
+ * runs have; here the cluster and the numbers are set. So are they for --until. */
 #include "tests/sim/sim.h"
 
 /* One datacenter with three replicas, whose nodes have one shard. */
@@ -534,6 +534,38 @@ static void expire_promptly(struct sim_options *o)
     o->expiry_interval_us = 100000;
 }
 
+/* A node with a tiny memtable joins under load, when partitions have many old rows. */
+static void stream_large_partitions(struct sim_options *o)
+{
+    join_single_replicas(o);
+    set_load(o, 4, 1200, 60);
+    o->late_us = 45000000;
+    o->memtable_bytes_max = 1 << 13;
+}
+
+/* Directories are often replaced while hints wait for an absent node. */
+static void outdate_hints(struct sim_options *o)
+{
+    make_small(o, 3);
+    set_load(o, 4, 300, 30);
+    o->every_us[MIX_ABSENCES] = o->every_us[MIX_DIRECTORIES] = 1000000;
+}
+
+static void kill_during_changes(struct sim_options *o)
+{
+    set_load(o, 2, 100, 10);
+    o->every_us[MIX_KILLS] = 500000;
+    o->every_us[MIX_CIDRS] = 20000;
+}
+
+/* Many slow Paxos rounds are under way during the whole of a move. */
+static void move_far(struct sim_options *o)
+{
+    set_load(o, SIM_CLIENTS_MAX, 200, 5);
+    o->dc_latency_us = 30000;
+    o->every_us[MIX_TOKEN_MOVES] = 300000;
+}
+
 void plant_options(struct sim_options *o)
 {
     static void (*const changes[PLANT_COUNT])(struct sim_options *o) = {
@@ -628,4 +660,15 @@ void plant_options(struct sim_options *o)
     for (int bug = 0; bug < PLANT_COUNT; bug++)
         if (plant_is_sought(bug) && changes[bug])
             changes[bug](o);
+    static void (*const aims[SITUATION_COUNT])(struct sim_options *o) = {
+        [SITUATION_PIECE_OVERFLOWS] = stream_large_partitions,
+        [SITUATION_MIXED_COPY_FILLS] = stream_large_partitions,
+        [SITUATION_BATCH_URGENT] = outdate_hints,
+        [SITUATION_ROUNDS_OUTDATED] = move_far,
+        [SITUATION_CHANGE_DRAINED] = kill_during_changes,
+        [SITUATION_VOTE_REPAIRED] = miss_writes_for_good,
+    };
+    for (int what = 0; what < SITUATION_COUNT; what++)
+        if (coverage_seeks(what) && aims[what])
+            aims[what](o);
 }

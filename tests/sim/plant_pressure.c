@@ -29,6 +29,9 @@ enum gate_verdict __wrap_gate_judge(struct gate_line *l, const struct message *m
 WRAPS(shard_message);
 void __wrap_shard_message(struct shard *s, struct message *m)
 {
+    if (m->verb == VERB_CHANGE && m->is_reply && sim_level_writer() && sim_level_writer()->ghost)
+        coverage_reach_if(SITUATION_CHANGE_DRAINED,
+                          container_of(m, struct message_change, head)->is_restore);
     if (s->overload.is_on && m->verb == VERB_WRITE && !m->is_reply &&
         plant_is(PLANT_GATE_REFUSES_WRITES))
         message_reply(&s->out, m, ERR_BUSY);

@@ -906,7 +906,7 @@ const struct table *plant_stale_tokens(const struct schema *s, int64_t alive_s, 
 void plant_counter_reply(struct message *m);
 /* plant_queries.c: removes the denied rows from the index's list that begins at `begin`. */
 void plant_drop_denied(struct buf *out, size_t begin);
-/* Bugs that would seldom show are looked for where they can. */
+/* Bugs and sought situations that would seldom show are looked for where they can. */
 void plant_options(struct sim_options *o);
 /* The digest of an answer that no planted bug has touched, for checks, but for what may be purged.
  * out: DIGEST_BYTES. */

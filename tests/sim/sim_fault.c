@@ -115,6 +115,8 @@ static int64_t strike_absence(struct sim *s)
     int64_t grace_us = s->options.gc_grace_s * 1000000ll;
     int64_t us = sim_chance(&s->faults, 60) ? sim_between(&s->faults, 1000, grace_us / 3)
                                             : sim_between(&s->faults, grace_us, 3 * grace_us);
+    if (coverage_seeks(SITUATION_BATCH_URGENT))
+        us = grace_us - 7000000;
     if (n->up) {
         sim_struck(s, MIX(ABSENCES));
         sim_node_kill(n, s->options.sync_mode != SYNC_PERIODIC && sim_chance(&s->faults, 50));
