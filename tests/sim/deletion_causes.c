@@ -19,7 +19,7 @@ static void wait_for_age(struct hunt *h, int64_t age_s)
 static void collect_garbage(struct hunt *h)
 {
     uint32_t replicas = hunt_replicas(h, 0);
-    if (hunt_chance(h, h->is_released ? 50 : 10))
+    if (hunt_chance(h, h->is_released ? 50 : 10) || (h->is_released && hunt_is_direct()))
         operator_wait(h->sim, h->sim->nodes[0].node.purge_period_us);
     for (struct sim_node *n; (n = hunt_take_node(h, &replicas));) {
         step_nodetool(h, n, h->is_wild && hunt_chance(h, 20) ? "compact" : "garbagecollect");

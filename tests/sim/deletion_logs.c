@@ -10,7 +10,8 @@
 static void write_target(struct hunt *h)
 {
     /* The tombstone must still exist when the snapshot is restored. */
-    bool may_restore = strcmp(h->grace.mode, "immediate") != 0;
+    bool may_restore =
+        strcmp(h->grace.mode, "immediate") != 0 && !plant_is_sought(PLANT_HINT_NOT_NOTED);
     h->late_write = may_restore && hunt_chance(h, 40) ? LATE_RESTORE : LATE_HINT;
     if (h->late_write == LATE_RESTORE) {
         source_snapshot.create(h);
@@ -31,7 +32,7 @@ static void write_target(struct hunt *h)
 /* A restore replays the logs from a minute before its base. The tombstone outlasts this delay. */
 static void delay_late_write(struct hunt *h)
 {
-    if (hunt_chance(h, 30))
+    if (!hunt_is_direct() && hunt_chance(h, 30))
         return;
     operator_wait(h->sim, 5 * SECOND_US);
     operator_skip_time(h->sim, hunt_between(h, MINUTE_S, h->grace.seconds / 2));
@@ -55,7 +56,7 @@ static void log_late_write(struct hunt *h)
         step_nodetool(h, h->holder, "compact");
     delay_late_write(h);
     write_target_again(h);
-    if (!h->is_wild || hunt_chance(h, 40))
+    if (!h->is_wild || (!hunt_is_direct() && hunt_chance(h, 40)))
         return;
     /* The others can purge after this repair, and the holder starts without knowing that. */
     step_repair(h, REPAIR_OF_BOTH);

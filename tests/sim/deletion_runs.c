@@ -119,7 +119,11 @@ void runs_take_history(struct hunt *h)
         return;
     sim_trace(h->sim, "--- a row and its tombstone in different files");
     step_set_grace(h, (struct grace){"repair", GRACE_S, 2, 0});
-    histories[prng_below(&h->sim->work, 3)](h, rows_add(h, PARTITION), hunt_replicas(h, PARTITION));
+    uint64_t chosen = plant_is_sought(PLANT_PURGE_IGNORES_RUNS)  ? 0
+                      : plant_is_sought(PLANT_CUT_OFF_FIRST)     ? 1
+                      : plant_is_sought(PLANT_LOST_RUN_UNCOVERS) ? 2
+                                                                 : prng_below(&h->sim->work, 3);
+    histories[chosen](h, rows_add(h, PARTITION), hunt_replicas(h, PARTITION));
     rows_verify(h);
 }
 

@@ -89,7 +89,8 @@ const struct old_source source_batch = {.create = create_batch,
 static void create_proposal(struct hunt *h)
 {
     uint32_t replicas = hunt_replicas(h, 0);
-    struct sim_node *outsider = hunt_chance(h, 50) ? hunt_draw_node(h, ~replicas) : NULL;
+    bool is_decided = plant_is_sought(PLANT_LATE_WITHOUT_TOMBSTONES) || hunt_chance(h, 50);
+    struct sim_node *outsider = is_decided ? hunt_draw_node(h, ~replicas) : NULL;
     step_hold_hints(h, true);
     rows_write(h,
                (struct row_write){

@@ -188,7 +188,7 @@ void steps_take(struct hunt *h, uint32_t most)
     static void (*const steps[])(struct hunt *h) = {
         step_write, step_write, delete_other_row, read_partition, read_partition, maintain,
         maintain,   repair,     repair,           restart,        lose_files,     rest};
-    for (int64_t left = hunt_between(h, 0, most); left > 0; left--)
+    for (int64_t left = hunt_is_direct() ? 0 : hunt_between(h, 0, most); left > 0; left--)
         steps[prng_below(&h->sim->work, sizeof steps / sizeof *steps)](h);
 }
 
@@ -203,7 +203,7 @@ static void add_replica(struct hunt *h)
 void steps_provoke(struct hunt *h)
 {
     uint32_t replicas = hunt_replicas(h, 0);
-    if (!h->has_paxos || hunt_chance(h, 20))
+    if (!h->has_paxos || (hunt_chance(h, 20) && !hunt_is_direct()))
         return;
     if (!hunt_find_target(h, AS_TOMBSTONE) && hunt_chance(h, 50)) {
         if (hunt_draw_node(h, ~replicas) && hunt_chance(h, 70))

@@ -34,7 +34,8 @@ static void draw_cluster(struct hunt *h, struct sim_options *o)
     o->dc_latency_us /= 10;
     for (uint32_t d = 0; d < SIM_DCS_MAX; d++)
         o->factor[d] = d < o->dcs_count ? FACTOR / o->dcs_count : 0;
-    o->nodes_count = FACTOR + (h->source->needs_spare_node || hunt_chance(h, 60));
+    o->nodes_count =
+        FACTOR + (h->source->needs_spare_node || hunt_is_direct() || hunt_chance(h, 60));
     o->num_tokens = (uint32_t)hunt_between(h, 1, 2);
     for (uint32_t i = 0; i < o->nodes_count; i++) {
         o->node_dc[i] = (uint8_t)(i % o->dcs_count);
@@ -73,14 +74,16 @@ void deletions_options(struct sim *s)
     *h = (struct hunt){.sim = s, .pair = deletion_pair_of(s->seed, &pass)};
     h->source = sources[h->pair.source];
     h->cause = &purge_methods[h->pair.cause];
-    h->is_wild = pass % 2;
-    h->has_paxos = h->source->needs_paxos || hunt_chance(h, 30);
+    h->is_wild = plant_is_sought(PLANT_HINT_NOT_NOTED) || (pass % 2 && !hunt_is_direct());
+    h->has_paxos =
+        h->source->needs_paxos || (hunt_chance(h, 30) && !plant_is_sought(PLANT_CUT_OFF_FIRST));
     h->is_transactional = h->source->needs_transactions || (h->has_paxos && hunt_chance(h, 25));
     h->grace = h->first_grace = draw_grace(h);
     h->first_key = (uint32_t)hunt_between(h, 0, 99) * 10;
     rows_add(h, 0);
     draw_cluster(h, &s->options);
-    if (sim_has(s, MIX(RUNS)) && s->seed % 4)
+    if (sim_has(s, MIX(RUNS)) &&
+        (s->seed % 4 || plant_is_any() || coverage_seeks(SITUATION_TTL_LIMIT_SWEEPS)))
         runs_let_live(&s->options);
 }
 
@@ -127,7 +130,8 @@ static void try_purge(struct hunt *h)
  * retry a failed repair within ten. */
 static void insist_on_purge(struct hunt *h)
 {
-    enum repair_scope scope = hunt_chance(h, 70) ? REPAIR_OF_BOTH : REPAIR_OF_TABLES;
+    enum repair_scope scope =
+        !hunt_is_direct() && hunt_chance(h, 70) ? REPAIR_OF_BOTH : REPAIR_OF_TABLES;
     for (int i = 0; !is_purged(h); i++) {
         if (i == PURGE_TRIES)
             hunt_fail(h, "the tombstone is never purged");

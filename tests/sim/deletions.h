@@ -47,6 +47,8 @@ uint32_t deletion_counts_print(const struct deletion_counts *c);
 
 /* Sets the cluster that the seed's pair needs. */
 void deletions_options(struct sim *s);
+/* Keeps sorted runs from being swept for their age or size. */
+void runs_let_live(struct sim_options *o);
 /* Runs the whole history on nodes that have just been started. */
 void deletions_run(struct sim *s);
 /* Adds the pair that the last run has reached, if any, and forgets it. */

@@ -119,6 +119,13 @@ struct purge_method {
 };
 extern const struct purge_method purge_methods[DELETION_CAUSES];
 
+/* True if a planted bug is sought that needs a long chain of events, which chance would break. */
+static inline bool hunt_is_direct(void)
+{
+    return plant_is_sought(PLANT_FLOOR_NOT_RAISED) || plant_is_sought(PLANT_HINT_NOT_NOTED) ||
+           plant_is_sought(PLANT_LATE_WITHOUT_TOMBSTONES);
+}
+
 static inline bool hunt_chance(struct hunt *h, uint32_t percent)
 {
     return sim_chance(&h->sim->work, percent);
@@ -211,7 +218,6 @@ void expiry_try_limit(struct hunt *h);
 
 /* --- deletion_runs.c: histories of rows in runs, in a partition other than the target's --- */
 
-void runs_let_live(struct sim_options *o);
 /* Takes one of them, and checks all rows. It changes the table's grace period. */
 void runs_take_history(struct hunt *h);
 

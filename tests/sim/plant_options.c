@@ -1,5 +1,6 @@
 /* Bugs that would seldom show are looked for where they can. plants.def says which features their
  * runs have; here the cluster and the numbers are set. So are they for --until. */
+#include "tests/sim/deletions.h"
 #include "tests/sim/sim.h"
 
 /* One datacenter with three replicas, whose nodes have one shard. */
@@ -534,6 +535,35 @@ static void expire_promptly(struct sim_options *o)
     o->expiry_interval_us = 100000;
 }
 
+/* Proposals stay with one replica, and later rounds finish some of them: see strike_partition(). */
+static void leave_proposals_open(struct sim_options *o)
+{
+    make_small(o, 3);
+    set_load(o, 8, 200, 2);
+    o->every_us[MIX_PARTITIONS] = 200000;
+}
+
+/* The commits of writes are lost when their table is deleted: see strike_partition(). */
+static void delete_under_load(struct sim_options *o)
+{
+    make_small(o, 5);
+    set_load(o, 1, 300, 3);
+    o->hints = false;
+    o->every_us[MIX_PARTITIONS] = 100000;
+}
+
+/* Runs are compacted between frequent repairs, and never swept. */
+static void repair_between_compactions(struct sim_options *o)
+{
+    make_small(o, 3);
+    set_load(o, 8, 800, 4);
+    runs_let_live(o);
+    o->runs.shard_bytes_min = 0;
+    o->runs.fan_in = 2;
+    o->memtable_bytes_max = 1 << 13;
+    o->every_us[MIX_REPAIRS] = 200000;
+}
+
 /* A node with a tiny memtable joins under load, when partitions have many old rows. */
 static void stream_large_partitions(struct sim_options *o)
 {
@@ -652,6 +682,11 @@ void plant_options(struct sim_options *o)
         [PLANT_REMOVED_FOR_OLDER] = remove_before_hints,
         [PLANT_REMOVED_BY_QUORUM] = remove_apart,
         [PLANT_REMOVED_AT_NOW] = remove_with_skew,
+        [PLANT_UNKNOWN_AS_REFUSED] = leave_proposals_open,
+        [PLANT_ITEM_READ_AT_ONE] = reset_often,
+        [PLANT_DROP_UNSETTLED] = delete_under_load,
+        [PLANT_HINT_BELIEVED] = miss_writes_for_good,
+        [PLANT_STALE_CORRECTION] = repair_between_compactions,
         [PLANT_PROTECTION_UNCONFIRMED] = change_tables_at_once,
         [PLANT_DEFINITION_INHERITED] = change_tables_at_once,
         [PLANT_EXPIRY_BY_OLD_SCHEMA] = expire_promptly,

@@ -1,5 +1,6 @@
 /* Faults of the network, and nodes that gossip on while they do not serve: see faults.h. */
 #include "tests/sim/faults.h"
+#include "tests/sim/lost_messages.h"
 
 struct sim_node *sim_draw_other(const struct sim_node *than)
 {
@@ -128,10 +129,35 @@ void sim_cut_from(struct sim_node *n, struct sim_node *const *others, uint32_t c
     }
 }
 
+static void end_loss(struct sim *s, void *ctx, uint64_t n)
+{
+    (void)ctx;
+    (void)n;
+    lost_messages_end();
+    sim_trace(s, "no more requests are lost");
+}
+
+/* The next proposal is accepted, or committed, only by its own node. */
+static int64_t cut_rounds(struct sim *s, enum loss_start start)
+{
+    int64_t us = sim_between(&s->faults, 2000000, 8000000);
+    lost_messages_begin(
+        (struct message_loss){.nodes = UINT32_MAX, .marker = bytes_str(""), .start = start});
+    sim_in(s, us, end_loss, NULL, 0);
+    sim_struck(s, MIX(PARTITIONS));
+    sim_trouble_all(s, us);
+    sim_trace(s, "writes are lost, and Paxos requests from the next proposal on");
+    return us;
+}
+
 /* One node off, datacenters apart, or any two halves; both ways or one. */
 int64_t strike_partition(struct sim *s)
 {
     const struct sim_options *o = &s->options;
+    if (plant_is_sought(PLANT_UNKNOWN_AS_REFUSED))
+        return cut_rounds(s, LOSS_FROM_ACCEPT);
+    if (plant_is_sought(PLANT_DROP_UNSETTLED))
+        return cut_rounds(s, LOSS_FROM_COMMIT);
     struct sim_node *one = sim_draw_node(s);
     uint64_t kind = sim_has(s, MIX(MINORITY)) ? 0 : prng_below(&s->faults, 3);
     int64_t us = sim_between(&s->faults, 50000, 8000000);
