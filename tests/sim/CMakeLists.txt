@@ -63,76 +63,102 @@ foreach(name ${wraps})
 endforeach()
 set_target_properties(helenus-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
-# A seed takes ten times as long in the sanitized build. The long tier runs both at length (tools/test).
-set(seeds 8)
-if(HELENUS_SANITIZE)
-    set(seeds 5)
-endif()
 # Shorter stacks of allocations than other tests keep (a failing seed is repeated with whole ones), and none kept after their function: the
 # same code runs in the unit tests with these.
 list(TRANSFORM HELENUS_TEST_ENVIRONMENT REPLACE "^ASAN_OPTIONS=detect_stack_use_after_return=1"
     "ASAN_OPTIONS=malloc_context_size=5:quarantine_size_mb=64")
 
-function(simulate name)
-    helenus_test(${name} sim TIER quick long-ctest COMMAND helenus-sim --seed 1 ${ARGN} NEEDS helenus-sim)
-    set_tests_properties(${name} PROPERTIES TIMEOUT 900)
+# simulate(<name> <tier> <option>...): a seed takes ten times as long with sanitizers.
+function(simulate name tier)
+    helenus_test(${name} sim TIER ${tier} long-ctest NEEDS helenus-sim
+        COMMAND helenus-sim --seed 1 ${ARGN})
 endfunction()
-simulate(sim --seeds ${seeds})
-helenus_test(sim_repeats sim TIER quick NEEDS helenus-sim COMMAND ${HELENUS_PYTHON}
-    ${CMAKE_CURRENT_SOURCE_DIR}/repeats.py $<TARGET_FILE:helenus-sim>)
+simulate(sim quick --seeds 8)
 # Mixes that chance would seldom give so few seeds.
-simulate(sim_space --space --seeds 2)
-simulate(sim_pressure --pressure --seeds 6)
-simulate(sim_shares --shares --seeds 2)
-simulate(sim_minority --only --minority --registers --collections --logged --datacenters --seeds 8)
-simulate(sim_large_votes --only --no-faults --rows --large-rows --transactional --seeds 8)
-simulate(sim_wrong_clock --only --wrong-clock --registers --logged --seeds 6)
-simulate(sim_nodetool --only --no-faults --nodetool --ddl --runs --seeds 6)
-simulate(sim_lookups --only --small --lookups --seeds 2)
-simulate(sim_vectors --only --small --vectors --snapshots --seeds 3)
-simulate(sim_vector_restarts --only --one-node --vectors --kills --nodetool --seeds 4)
-simulate(sim_dynamodb --only --small --dynamodb --seeds 3)
-simulate(sim_dynamodb_ring --only --small --dynamodb --joins --directories --no-faults --seeds 2)
-simulate(sim_dynamodb_purges --only --small --dynamodb --short-grace --floors --no-faults --seeds 1)
-simulate(sim_dynamodb_clocks --only --small --dynamodb --wrong-clock --downtime --no-datacenters --seeds 1)
-simulate(sim_dynamodb_upgrade --only --small --dynamodb --upgrade --access --pauses --no-datacenters --seeds 2)
-simulate(sim_offers --only --small --datacenters --cas --transactions --dynamodb --late-messages --seeds 3)
-simulate(sim_floors --only --small --floors --cas --transactions --no-one-node --seeds 4)
-simulate(sim_token_moves --only --small --token-moves --rows --cas --counters --seeds 2)
-simulate(sim_forced_purges --only --small --forced-purges --seeds 2)
-simulate(sim_catch_up --only --small --catch-up --rows --cas --counters --no-kills --seeds 3)
-simulate(sim_queue --only --small --queue --short-grace --joins --seeds 3)
-simulate(sim_queries --only --small --queries --partitions --no-one-node --seeds 3)
-simulate(sim_queries_upgrade --only --small --queries --upgrade --no-one-node --seeds 8)
-simulate(sim_cidrs --only --small --cidrs --seeds 3)
-simulate(sim_repair_console --only --small --rows --kills --repair-console --seeds 2)
-simulate(sim_held_formats --only --upgrade --ddl --access --seeds 3)
-simulate(sim_rehearsal --rehearsal --seeds 2)
-simulate(sim_deletions --deletions --cause forcecompact --seeds 12)
-simulate(sim_ttl_limits --deletions --cause ttl_limit --seeds 12)
+simulate(sim_space rest --space --seeds 2)
+simulate(sim_pressure rest --pressure --seeds 6)
+simulate(sim_shares rest --shares --seeds 2)
+simulate(sim_minority quick --only --minority --registers --collections --logged --datacenters --seeds 8)
+simulate(sim_large_votes rest --only --no-faults --rows --large-rows --transactional --seeds 8)
+simulate(sim_wrong_clock quick --only --wrong-clock --registers --logged --seeds 6)
+simulate(sim_nodetool rest --only --no-faults --nodetool --ddl --runs --seeds 6)
+simulate(sim_lookups rest --only --small --lookups --seeds 2)
+simulate(sim_vectors quick --only --small --vectors --snapshots --seeds 3)
+simulate(sim_vector_restarts quick --only --one-node --vectors --kills --nodetool --seeds 4)
+simulate(sim_dynamodb quick --only --small --dynamodb --seeds 3)
+simulate(sim_dynamodb_ring rest --only --small --dynamodb --joins --directories --no-faults --seeds 2)
+simulate(sim_dynamodb_purges quick --only --small --dynamodb --short-grace --floors --no-faults --seeds 1)
+simulate(sim_dynamodb_clocks quick --only --small --dynamodb --wrong-clock --downtime --no-datacenters --seeds 1)
+simulate(sim_dynamodb_upgrade quick --only --small --dynamodb --upgrade --access --pauses --no-datacenters --seeds 2)
+simulate(sim_offers quick --only --small --datacenters --cas --transactions --dynamodb --late-messages --seeds 3)
+simulate(sim_floors quick --only --small --floors --cas --transactions --no-one-node --seeds 4)
+simulate(sim_token_moves quick --only --small --token-moves --rows --cas --counters --seeds 2)
+simulate(sim_forced_purges quick --only --small --forced-purges --seeds 2)
+simulate(sim_catch_up quick --only --small --catch-up --rows --cas --counters --no-kills --seeds 3)
+simulate(sim_queue quick --only --small --queue --short-grace --joins --seeds 3)
+simulate(sim_queries quick --only --small --queries --partitions --no-one-node --seeds 3)
+simulate(sim_queries_upgrade rest --only --small --queries --upgrade --no-one-node --seeds 8)
+simulate(sim_cidrs quick --only --small --cidrs --seeds 3)
+simulate(sim_repair_console quick --only --small --rows --kills --repair-console --seeds 2)
+simulate(sim_held_formats rest --only --upgrade --ddl --access --seeds 3)
+simulate(sim_rehearsal quick --rehearsal --seeds 2)
+simulate(sim_deletions quick --deletions --cause forcecompact --seeds 12)
+simulate(sim_ttl_limits quick --deletions --cause ttl_limit --seeds 12)
 # Each of these ends with the first seed that reaches its row of situations.def.
 set(aimed --seeds 40 --only --small --no-faults --no-one-node)
-simulate(sim_large_piece --until PIECE_OVERFLOWS ${aimed} --no-datacenters --vectors --joins
+simulate(sim_large_piece quick --until PIECE_OVERFLOWS ${aimed} --no-datacenters --vectors --joins
     --no-runs)
-simulate(sim_recent_copies --until MIXED_COPY_FILLS ${aimed} --no-datacenters --rows --indexed
+simulate(sim_recent_copies quick --until MIXED_COPY_FILLS ${aimed} --no-datacenters --rows --indexed
     --joins)
-simulate(sim_old_hints --until BATCH_URGENT ${aimed} --no-datacenters --rows --viewed --directories
+simulate(sim_old_hints quick --until BATCH_URGENT ${aimed} --no-datacenters --rows --viewed --directories
     --absences)
-simulate(sim_restarted_rounds --until ROUNDS_OUTDATED ${aimed} --datacenters --cas --alters --logged
+simulate(sim_restarted_rounds quick --until ROUNDS_OUTDATED ${aimed} --datacenters --cas --alters --logged
     --token-moves)
-simulate(sim_cidr_drain --until CHANGE_DRAINED ${aimed} --no-datacenters --registers --cidrs --kills)
-simulate(sim_repaired_votes --until VOTE_REPAIRED ${aimed} --no-datacenters --cas --repairs --kills)
+simulate(sim_cidr_drain quick --until CHANGE_DRAINED ${aimed} --no-datacenters --registers --cidrs
+    --kills)
+simulate(sim_repaired_votes quick --until VOTE_REPAIRED ${aimed} --no-datacenters --cas --repairs --kills)
 # Only in about half of such seeds does the limit depend on the repair's sweep. The first is one.
-simulate(sim_ttl_limit_with_runs --until TTL_LIMIT_SWEEPS --seed 5 --seeds 40 --deletions --runs
+simulate(sim_ttl_limit_with_runs quick --until TTL_LIMIT_SWEEPS --seed 5 --seeds 40 --deletions --runs
     --no-datacenters --source hint --cause ttl_limit)
-if(NOT HELENUS_SANITIZE)
-    # Five passes through all pairs of a source of old data and a cause of a purge. The long tier
-    # runs more seeds of this test and of the next.
-    simulate(sim_deletion_pairs --deletions --all-pairs --seeds 480)
-    simulate(sim_more --seed 9 --seeds 4)
-    simulate(sim_large --large 20 --seeds 2)
-    helenus_test(sim_plants sim TIER rest NEEDS helenus-sim COMMAND ${HELENUS_PYTHON}
-        ${CMAKE_CURRENT_SOURCE_DIR}/plants.py $<TARGET_FILE:helenus-sim> --jobs 1 --tier rest)
-    set_tests_properties(sim_plants PROPERTIES TIMEOUT 900)
-    set_tests_properties(sim_deletion_pairs sim_plants PROPERTIES COST 100)
+
+set(sim $<TARGET_FILE:helenus-sim>)
+cmake_host_system_information(RESULT cores QUERY NUMBER_OF_LOGICAL_CORES)
+if(HELENUS_SANITIZE)
+    helenus_test(sim_sanitized sim TIER long-sim ALONE TIMEOUT 7200 NEEDS helenus-sim
+        COMMAND ${sim} --seed 100001 --seeds 500 --jobs ${cores})
+    return()
+endif()
+
+set(script ${HELENUS_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR})
+helenus_test(sim_repeats sim TIER quick NEEDS helenus-sim COMMAND ${script}/repeats.py ${sim})
+simulate(sim_more rest --seed 9 --seeds 4)
+simulate(sim_large rest --large 20 --seeds 2)
+# Five passes through all pairs of a source of old data and a cause of a purge.
+helenus_test(sim_deletion_pairs sim TIER rest FIRST NEEDS helenus-sim
+    COMMAND ${sim} --deletions --all-pairs --seed 1 --seeds 480)
+helenus_test(sim_plants sim TIER rest FIRST NEEDS helenus-sim
+    COMMAND ${script}/plants.py ${sim} --jobs 1 --tier rest)
+
+# at_length(<name> <seconds> <word>...)
+function(at_length name seconds)
+    helenus_test(${name} sim TIER long-sim ALONE TIMEOUT ${seconds} NEEDS helenus-sim
+        COMMAND ${ARGN})
+endfunction()
+at_length(sim_all_plants 7200 ${script}/plants.py ${sim} --jobs ${cores})
+at_length(sim_more_deletion_pairs 900 ${sim} --deletions --all-pairs --seed 1 --seeds 960)
+at_length(sim_largest 7200 ${sim} --large 300 --seed 1 --seeds 4 --jobs ${cores})
+# A seed takes a core about two seconds: the limit allows for three times that.
+math(EXPR seconds "180000 / ${cores}")
+at_length(sim_coverage ${seconds} sh -c [[rm -f coverage &&
+    "$0" --seed 1 --seeds 30000 --jobs "$1" --coverage coverage &&
+    "$0" --coverage coverage --report]] ${sim} ${cores})
+at_length(sim_paxos_schedules 3600 env SCHEDULES=5000000 $<TARGET_FILE:test_paxos_joint>)
+add_dependencies(sim_paxos_schedules test_paxos_joint)
+
+# The hash of all events and messages must be the same on arm64.
+if(NOT CMAKE_CROSSCOMPILING)
+    set(builds ${CMAKE_SOURCE_DIR}/build)
+    helenus_test(sim_arm64 sim TIER long-arm64 ALONE TIMEOUT 3600 NEEDS helenus-sim
+        COMMAND ${script}/repeats.py ${sim} qemu-aarch64 -cpu cortex-a72 -L ${builds}/sysroot-arm64
+                ${builds}/arm64/bin/helenus-sim)
 endif()

@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
 """Checks that a seed's history depends neither on its process nor on the seeds before it.
 
-Each mix runs its seeds in one command, and then each seed alone in another environment.
+    repeats.py PROGRAM [OTHER_COMMAND...]
+
+Each mix runs its seeds in one command, and then each seed alone in another environment. Another
+command, such as the simulator for another processor, is compared with the program instead.
 """
 import os
 import re
@@ -26,6 +29,11 @@ def course(command, **how):
 
 def main():
     program = os.path.abspath(sys.argv[1])
+    if other_command := sys.argv[2:]:
+        flags = ["--seed=1", "--seeds=40", f"--jobs={os.cpu_count()}"]
+        if course([program, *flags]) != course([*other_command, *flags]):
+            sys.exit("the histories differ")
+        return
     differing = []
     # On a disk, the syncs would take minutes.
     memory = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
