@@ -6,6 +6,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <semaphore.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -93,6 +94,13 @@ int gettimeofday(struct timeval *restrict out, void *restrict zone)
     clock_gettime(CLOCK_REALTIME, &t);
     *out = (struct timeval){t.tv_sec, t.tv_nsec / 1000};
     return 0;
+}
+
+/* Some builds of Python wait with this, and the recording scripts run with a changed clock. */
+int sem_timedwait(sem_t *restrict semaphore, const struct timespec *restrict until)
+{
+    struct timespec t = {until->tv_sec - faults->clock_ahead_s, until->tv_nsec};
+    return sem_clockwait(semaphore, CLOCK_REALTIME, &t);
 }
 
 time_t time(time_t *out)
