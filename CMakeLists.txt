@@ -3,7 +3,7 @@
 # One folder is one static library, and a library links only the libraries whose headers its folder
 # may include: the linker holds the layers that tests/structure/ checks in the sources.
 cmake_minimum_required(VERSION 4.4)
-project(helenus VERSION 0.2.0 LANGUAGES C)
+project(helenus VERSION 0.3.0 LANGUAGES C)
 
 set(gcc_minimum 16)
 if(CMAKE_CROSSCOMPILING) # the newest cross compiler that tools/compilers has been run with

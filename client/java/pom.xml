@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>helenus</groupId>
   <artifactId>helenus-testing</artifactId>
-  <version>0.2.0</version>
+  <version>0.3.0</version>
   <description>Helenus, a Cassandra-compatible database, for JUnit 6</description>
   <properties>
     <maven.compiler.release>25</maven.compiler.release>

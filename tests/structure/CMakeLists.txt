@@ -10,7 +10,7 @@ function(check_structure name tier)
     helenus_test(structure_${name} structure TIER ${tier}
         COMMAND ${HELENUS_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py ${ARGN})
 endfunction()
-foreach(name includes readmes named_files options width manual)
+foreach(name includes readmes named_files options width manual version)
     check_structure(${name} quick ${CMAKE_SOURCE_DIR})
 endforeach()
 check_structure(tiers quick ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
