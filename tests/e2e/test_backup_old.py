@@ -10,7 +10,7 @@ from test_old_directory import extracted
 from test_snapshots import nodetool
 
 
-@pytest.mark.parametrize('name', ['backups-v4', 'backups-7ad5839f'])
+@pytest.mark.parametrize('name', ['backups-v4', 'backups-7ad5839f', 'backups-77b1b329'])
 def test_all_of_them_are_restored(make_node, tmp_path, name):
     old = extracted(helenus.HERE / f'directories/{name}.tar.gz', tmp_path)
     node = make_node('--shards', '2').start()

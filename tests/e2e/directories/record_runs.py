@@ -62,7 +62,8 @@ def record(directory):
     assert list(directory.glob('shards/*/runs/*.mdb'))
 
 
-def main(write_node):
+def main(write_node, *others):
+    """others: what write_node() puts beside the directory."""
     with tempfile.TemporaryDirectory() as scratch:
         if 'HELENUS_FAULTS' not in os.environ:
             clock = faults.Faults(pathlib.Path(scratch))
@@ -71,8 +72,8 @@ def main(write_node):
         write_node(pathlib.Path(scratch) / 'data')
         subprocess.run(['tar', '--create', '--sparse', '--gzip', '--owner=0', '--group=0',
                         '--numeric-owner', '--mtime=@0', '--exclude=lock', '--exclude=*.sock',
-                        '--file', HERE / f'{sys.argv[1]}.tar.gz', '-C', scratch, 'data'],
-                       check=True)
+                        '--file', HERE / f'{sys.argv[1]}.tar.gz', '-C', scratch, 'data',
+                        *others], check=True)
 
 
 if __name__ == '__main__':
