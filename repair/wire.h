@@ -51,7 +51,7 @@
  *   RECENT_ENTRIES  since, leaps u8, then as ENTRIES → as ENTRIES, but only recent entries, with
  *                   hashes that add up (storage/repair_view.h)
  *
- * Without a session, from FEATURE_MERGED_RUNS on. The session's id only has to be unique:
+ * Without a session. The session's id only has to be unique:
  *
  *   CURRENT_SUMS  parent 16, table 16, incarnation varint, cut-off zigzag, ranges → as RANGE_SUMS.
  *                 They include all writes that arrived before the first request with that parent.

@@ -372,11 +372,10 @@ static err_t list_range(struct entry_list *l, struct merged_scan *scan, size_t e
 }
 
 /* Saves reading the head of every block in (after, to]. */
-static err_t judge_level(const struct store *s, struct tree_view *v, struct token after,
-                         struct token to, struct recency recent)
+static err_t judge_level(struct tree_view *v, struct token after, struct token to,
+                         struct recency recent)
 {
-    if (recent.since_us == 0 || after.value >= to.value || tree_leaf(to) >= v->leaves ||
-        !store_allows_file_version(s, LEVEL_FORMAT_CORRECTIONS))
+    if (recent.since_us == 0 || after.value >= to.value || tree_leaf(to) >= v->leaves)
         return OK;
     return hash_tree_is_older(v->records, v->table.slot, tree_leaf((struct token){after.value + 1}),
                               tree_leaf(to), recent.since_us, &v->merged.level_is_older);
@@ -393,7 +392,7 @@ err_t store_tree_entries(struct store *s, const struct table *t, struct token af
     *more = false;
     err_t err = tree_view_begin(s, t, &v, &has);
     if (err == OK && has)
-        err = judge_level(s, &v, after, to, recent);
+        err = judge_level(&v, after, to, recent);
     if (err == OK && has && (err = list_change(&list, &v.merged, salt, pos)) == OK) {
         struct merged_scan scan = {0};
         scan_from(&scan, &v, pos, after, to, recent);

@@ -3,11 +3,12 @@
 
 #include "cql/schema/schema_priv.h"
 
-void rounds_put_creation(struct bytes keyspace, const char *comment, struct buf *out)
+void rounds_put_creation(struct bytes keyspace, struct buf *out)
 {
     buf_put_str(out, "CREATE TABLE IF NOT EXISTS ");
     buf_put_quoted(out, '"', keyspace);
-    buf_printf(out, "." ROUNDS_TABLE " (" ROUNDS_COLUMNS ") WITH comment = '%s'", comment);
+    buf_put_str(out, "." ROUNDS_TABLE " (" ROUNDS_COLUMNS
+                     ") WITH comment = '" ROUNDS_COMMENT_RESERVED "'");
 }
 
 struct schema *schema_release_rounds(const struct schema *s, struct bytes keyspace)

@@ -23,11 +23,11 @@
 /* It has this one if the feature FLOORED_PURGES was in force too. No purge has then passed a
  * floor. */
 #define ROUNDS_COMMENT_FLOORED ROUNDS_COMMENT " that limit purges"
-/* It has this one if it was created as reserved, which needs the feature CONFIRMED. */
+/* It has this one if it was created as reserved. */
 #define ROUNDS_COMMENT_RESERVED ROUNDS_COMMENT " from its first use"
 
-/* Appends the statement that creates the table. */
-void rounds_put_creation(struct bytes keyspace, const char *comment, struct buf *out);
+/* Appends the statement that creates the table as reserved. */
+void rounds_put_creation(struct bytes keyspace, struct buf *out);
 /* Makes a schema without the keyspace's reserved table, if that is its only one. Otherwise returns
  * NULL. For any votes in it, this is the same as if the keyspace were dropped. */
 struct schema *schema_release_rounds(const struct schema *s, struct bytes keyspace);

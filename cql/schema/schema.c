@@ -704,13 +704,9 @@ void schema_seal_table(struct schema *s, const struct table *from)
 
         (t->kind == TABLE_KIND_CHANGE_LOG ? SCHEMA_HAS_CHANGES : 0) |
         (t->is_deleting ? SCHEMA_HAS_DELETING : 0) | (t->dropped_items ? SCHEMA_HAS_KEPT_LOGS : 0) |
-        (t->items && (t->items->streams.count > 1 || t->items->stream_tag)
-             ? SCHEMA_HAS_TAGGED_STREAMS
-             : 0) |
 
         (t->has_directories ? SCHEMA_HAS_DIRECTORIES : 0) |
         (rounds_await_floors(t) ? SCHEMA_HAS_UNFLOORED : 0) |
-        (table_is_reserved(t) ? SCHEMA_HAS_RESERVED : 0) |
         (table_lacks_credit(t) ? SCHEMA_LACKS_CREDIT : 0) |
 
         (table_ttl_stage(t) != TTL_SETTLED ? SCHEMA_HAS_TTL_STEPS : 0) |

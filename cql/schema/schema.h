@@ -383,19 +383,17 @@ struct keyspace {
 #define SCHEMA_HAS_ROUNDS    (1u << 3) /* a keyspace's table of rounds: rounds.h */
 #define SCHEMA_HAS_INDEXES   (1u << 4) /* a table with indexes, or entries of views */
 #define SCHEMA_HAS_KEPT_LOGS (1u << 5) /* the log of a dropped table of items */
-#define SCHEMA_HAS_TAGGED_STREAMS (1u << 6)  /* a table of items whose stream was replaced */
-#define SCHEMA_HAS_VIEW_ENTRIES   (1u << 7)  /* a table with entries of views */
-#define SCHEMA_HAS_DELETING       (1u << 8)  /* a table of items that is being dropped */
-#define SCHEMA_HAS_ITEMS          (1u << 9)  /* a table of items: items.h */
-#define SCHEMA_LACKS_CREDIT       (1u << 10) /* see table_lacks_credit() */
-#define SCHEMA_HAS_TTL_STEPS      (1u << 11) /* a table whose TTL limit is not TTL_SETTLED */
-#define SCHEMA_HAS_UNFLOORED      (1u << 12) /* see rounds_await_floors() */
-#define SCHEMA_HAS_FORCED_PURGES  (1u << 13) /* a table with forced purges: purge_records.h */
-#define SCHEMA_HAS_MASKS          (1u << 14) /* a table with masked columns */
-#define SCHEMA_HAS_CHANGES        (1u << 15) /* the option cdc = {…}, or a log: cdc.h */
-#define SCHEMA_HAS_RATE_LIMITS    (1u << 16) /* a table with per_partition_rate_limit */
-#define SCHEMA_HAS_DIRECTORIES    (1u << 17) /* a view with a directory */
-#define SCHEMA_HAS_RESERVED       (1u << 18) /* see table_is_reserved() */
+#define SCHEMA_HAS_DIRECTORIES   (1u << 6)  /* a view with a directory */
+#define SCHEMA_HAS_VIEW_ENTRIES  (1u << 7)  /* a table with entries of views */
+#define SCHEMA_HAS_DELETING      (1u << 8)  /* a table of items that is being dropped */
+#define SCHEMA_HAS_ITEMS         (1u << 9)  /* a table of items: items.h */
+#define SCHEMA_LACKS_CREDIT      (1u << 10) /* see table_lacks_credit() */
+#define SCHEMA_HAS_TTL_STEPS     (1u << 11) /* a table whose TTL limit is not TTL_SETTLED */
+#define SCHEMA_HAS_UNFLOORED     (1u << 12) /* see rounds_await_floors() */
+#define SCHEMA_HAS_FORCED_PURGES (1u << 13) /* a table with forced purges: purge_records.h */
+#define SCHEMA_HAS_MASKS         (1u << 14) /* a table with masked columns */
+#define SCHEMA_HAS_CHANGES       (1u << 15) /* the option cdc = {…}, or a log: cdc.h */
+#define SCHEMA_HAS_RATE_LIMITS   (1u << 16) /* a table with per_partition_rate_limit */
 
 struct schema {
     /* Atomic. */

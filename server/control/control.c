@@ -140,6 +140,7 @@ static err_t start_metadata(struct control *c, struct schema *schema, struct fai
         .persist = c->options.persist,
         .persist_ctx = c->options.ctx,
         .features = FEATURES_KNOWN,
+        .barred_marks = metadata_barred_marks,
         .keep_features = c->options.keep_features,
         .holds_features = c->options.holds_features,
         .keeps_before_loss = c->options.keeps_before_loss,
@@ -391,7 +392,8 @@ static void maybe_ready(struct control *c)
 {
     if (c->failed.n || c->stage != STAGE_STARTING || metadata_current(c->metadata) == NULL ||
         metadata_self(c->metadata) == MEMBER_NONE || view_self(c->view) == NULL || c->pending ||
-        c->view_is_old || is_joining(c) || superuser_is_awaited(c) || !identity_is_settled(c))
+        c->view_is_old || is_joining(c) || superuser_is_awaited(c) || rounds_are_awaited(c) ||
+        !identity_is_settled(c))
         return;
     bool wait = false;
     if (!is_alone(c) && !has_caught_up(c, &wait))

@@ -56,14 +56,14 @@ static bool meets_old_node(struct control *c, const struct metadata_state *s)
             continue;
         char address[ADDRESS_TEXT_MAX];
         address_format(gossip_address(c->gossip, &n.host_id), address);
-        struct bytes version = control_version_of(c, &n.host_id);
         if (control_peer_epoch(c, &n.host_id) >= c->heard_epoch)
             buf_printf(&c->failed,
-                       "%s runs Helenus %.*s, which cannot be in one cluster with this version. "
-                       "Either upgrade all nodes to release " FEATURES_FLOOR_RELEASE " first, or "
-                       "stop all nodes and then start them with this version. The previous "
-                       "version can still open this node's data",
-                       address, BYTES_FMT(version));
+                       "%s runs Helenus %s, which cannot be in one cluster with this version. "
+                       "Either upgrade all nodes to release %s first, or stop all nodes and then "
+                       "start them with this version. The previous version can still open this "
+                       "node's data",
+                       address, features_release(control_features_of(c, &n.host_id)),
+                       features_release(FEATURES_FLOOR));
         return true;
     }
     return false;
@@ -117,6 +117,7 @@ void floor_note_reached(struct control *c)
         return;
     c->floor.was_below = false;
     control_log(c, EVENT_CLUSTER, EVENT_INFO,
-                "the cluster now uses all formats of release " FEATURES_FLOOR_RELEASE
-                ": a rollback to an earlier release is no longer possible");
+                "the cluster now uses all formats of release %s: a rollback to an earlier release "
+                "is no longer possible",
+                features_release(FEATURES_FLOOR));
 }

@@ -28,15 +28,15 @@ static err_t migrate_expiry_credit(struct control *c, struct schema *base, struc
 err_t migrations_make(struct control *c, struct schema *base, struct schema **out,
                       struct fail *fail)
 {
-    static err_t (*const migrations[FEATURES_END])(struct control *, struct schema *,
-                                                   struct schema **, struct fail *) = {
+    static err_t (*const migrations[])(struct control *, struct schema *, struct schema **,
+                                       struct fail *) = {
 #define X(name, number, marks, version, migration, ...) [number] = migration,
 #include "server/cluster/features.def"
 #undef X
     };
     *out = NULL;
-    for (uint32_t i = 0; *out == NULL && i <= metadata_current(c->metadata)->features; i++)
-        if (migrations[i])
+    for (uint32_t i = 0; *out == NULL && i <= FEATURES_LISTED; i++)
+        if (migrations[i] && i <= metadata_current(c->metadata)->features)
             TRY(migrations[i](c, base, out, fail));
     return OK;
 }

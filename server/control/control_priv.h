@@ -264,6 +264,9 @@ bool replicas_must_fall(const struct control *c, struct bytes dc);
 /* Replaces *schema, a reference, if the keyspace has to gain or lose its reserved table there. */
 err_t rounds_follow_tables(struct control *c, struct bytes keyspace, struct schema **schema,
                            struct fail *fail) MUST_USE;
+/* True while a node that starts should take no clients, because their conditional writes would be
+ * refused until the migration below is done. That may be impossible, so the wait has a limit. */
+bool rounds_are_awaited(const struct control *c);
 /* The migration that gives older keyspaces theirs. */
 err_t rounds_reserve_missing(struct control *c, struct schema *base, struct schema **out,
                              struct fail *fail) MUST_USE;

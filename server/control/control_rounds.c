@@ -1,12 +1,12 @@
 /* Gives each keyspace that has tables its reserved table of rounds (cql/schema/rounds.h), so that
  * no request has to create it. It comes in the same entry of the metadata log as the first table,
- * and goes with the last one unless it is in use. Keyspaces from before the feature CONFIRMED get
- * it by a migration. */
+ * and goes with the last one unless it is in use. Keyspaces from before release 0.2.4 get it by a
+ * migration. */
 #include "cql/plan/ddl/ddl.h"
 #include "cql/schema/rounds.h"
 #include "server/control/control_priv.h"
 
-enum { ENTRY_TABLES_MAX = 64 };
+enum { ENTRY_TABLES_MAX = 64, AWAITED_US = 10 * 1000 * 1000 };
 
 static bool lacks_rounds(const struct schema *s, const struct keyspace *ks)
 {
@@ -21,7 +21,7 @@ static err_t add_table(struct control *c, struct bytes keyspace, struct schema *
     struct schema_change change = {0};
     struct buf text = buf_in(fail->arena);
     struct statement *s;
-    rounds_put_creation(keyspace, ROUNDS_COMMENT_RESERVED, &text);
+    rounds_put_creation(keyspace, &text);
     TRY(statement_compile(buf_bytes(&text), *schema, BYTES_NULL, NULL, &s, fail));
     err_t err = plan_ddl(s->ast, *schema, BYTES_NULL, &env, fail->arena, &change, fail);
     statement_unref(s);
@@ -40,8 +40,7 @@ err_t rounds_follow_tables(struct control *c, struct bytes keyspace, struct sche
         schema_unref(*schema);
         *schema = released;
     }
-    return metadata_current(c->metadata)->features >= FEATURE_CONFIRMED &&
-                   lacks_rounds(*schema, schema_keyspace(*schema, keyspace))
+    return lacks_rounds(*schema, schema_keyspace(*schema, keyspace))
                ? add_table(c, keyspace, schema, fail)
                : OK;
 }
@@ -52,6 +51,12 @@ static const struct keyspace *next_lacking(const struct schema *s, size_t *posit
     while ((ks = schema_next_keyspace(s, position)) && !lacks_rounds(s, ks))
         continue;
     return ks;
+}
+
+bool rounds_are_awaited(const struct control *c)
+{
+    return c->now.mono.us < c->started.us + AWAITED_US &&
+           next_lacking(metadata_current(c->metadata)->schema, &(size_t){0});
 }
 
 err_t rounds_reserve_missing(struct control *c, struct schema *base, struct schema **out,

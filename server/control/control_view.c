@@ -106,10 +106,6 @@ static struct member make_member(struct control *c, const struct metadata_state 
     struct bytes version = gossip_value(c->gossip, &m->host_id, GOSSIP_SCHEMA);
     if (version.n == sizeof out.schema_version)
         memcpy(&out.schema_version, version.p, version.n);
-    /* Equal epochs have equal schemas. The previous release computes another version while it has
-     * not heard of all members. */
-    if (control_peer_epoch(c, &m->host_id) == s->epoch)
-        out.schema_version = *shown;
     out.features = control_features_of(c, &m->host_id);
     out.is_too_old = gossip_is_up(c->gossip, &m->host_id) && control_is_too_old(c, &m->host_id);
     struct bytes shards = gossip_value(c->gossip, &m->host_id, GOSSIP_SHARDS);
@@ -371,9 +367,7 @@ struct bytes control_version_of(const struct control *c, const struct uuid *host
 {
     if (control_is_self(c, host_id))
         return c->node->product_version;
-    struct bytes version = gossip_value(c->gossip, host_id, GOSSIP_VERSION);
-    bool is_heard = gossip_value(c->gossip, host_id, GOSSIP_RELEASE_VERSION).n > 0;
-    return version.n == 0 && is_heard ? bytes_str("0.1.0") : version;
+    return gossip_value(c->gossip, host_id, GOSSIP_VERSION);
 }
 
 struct control_peers_count control_count_peers(const struct control *c)

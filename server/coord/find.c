@@ -43,15 +43,10 @@ void unit_fit_find(struct unit *u)
 {
     u->find = *u->command.find;
     u->find.or_fail = !u->lone;
-    if (u->view->features < FEATURE_CONDITIONS) {
-        u->find.conditions = NULL;
-        u->find.usable = 0;
-    }
     u->command.find = &u->find;
 }
 
-/* Each list of a range of terms costs all its entries, so those are longer. Without key_slices,
- * the cost of reading the rows grows with the square of their partitions. */
+/* Each list of a range of terms costs all its entries, so those are longer. */
 void unit_limit_list(struct unit *u)
 {
     uint64_t rows = u->find.ranges_count ? CHUNK_ROWS_MAX : LIST_ROWS_MAX;
@@ -239,22 +234,15 @@ static struct read_position position_at(const struct listed *at, bool is_behind,
                                   .ck = is_behind ? BYTES_NULL : arena_dup(a, at->ck)};
 }
 
-static bool shares_slices(const struct unit *u)
-{
-    return u->view->features < FEATURE_CONDITIONS;
-}
-
 /* The list is complete up to `last`. Sets where the chunk ends, and makes the list fit that. A
  * partition in which it ends is read even without rows, because later chunks lack its static row.
- * If the rows do not say where, that partition is left to the next chunk, or is read whole. It is
- * also left if it would share the slices of other partitions, which may lie behind the end. */
+ * If the rows do not say where, that partition is left to the next chunk, or is read whole. */
 static void end_at(struct unit *u, struct listed last, struct found_list *l, bool *whole)
 {
     struct found *f = u->found;
     bool is_last_row = last.is_row && f->range.table->ck_count == 0;
     bool is_inside = !is_last_row && !bytes_equal(last.ck, slice_all.upper);
-    bool has_own_slices = !shares_slices(u) || l->count == 0 || same_partition(l->items, &last);
-    bool by_rows = is_inside && !*whole && last.is_row && has_own_slices;
+    bool by_rows = is_inside && !*whole && last.is_row;
     if (is_inside && !by_rows) {
         while (l->count && same_partition(&l->items[l->count - 1], &last))
             l->count--;
@@ -265,23 +253,6 @@ static void end_at(struct unit *u, struct listed last, struct found_list *l, boo
     if (is_inside && (l->count == 0 || !same_partition(&l->items[l->count - 1], &last)))
         add(l, &(struct listed){last.token, last.pk, bytes_str(""), false, 0});
     f->end = position_at(&last, !by_rows, &f->arena);
-}
-
-static int by_lower(const void *a, const void *b)
-{
-    return bytes_compare(((const struct slice *)a)->lower, ((const struct slice *)b)->lower);
-}
-
-/* For nodes that know no key_slices: each key is looked at for the rows of all keys. */
-static void share_slices(struct read_command *c, struct slice *slices)
-{
-    size_t kept = 0;
-    qsort(slices, c->slices_count, sizeof *slices, by_lower);
-    for (size_t i = 0; i < c->slices_count; i++)
-        if (kept == 0 || by_lower(&slices[kept - 1], &slices[i]) != 0)
-            slices[kept++] = slices[i];
-    c->slices_count = kept;
-    c->key_slices = NULL;
 }
 
 /* Makes u's command read the partitions of the list, or only its rows. */
@@ -316,8 +287,6 @@ static void read_listed(struct unit *u, const struct found_list *l, bool whole)
     c->slices = slices;
     c->slices_count = l->count;
     c->key_slices = starts;
-    if (shares_slices(u))
-        share_slices(c, slices);
 }
 
 static void take_list(struct unit *u, struct found_list *l, const struct read_position *end)

@@ -175,15 +175,6 @@ static void ask_for_entries(struct listing *l, uint32_t i, struct message_queue 
     message_push(out, &m->head);
 }
 
-/* Older nodes would apply the limit to all entries together. */
-static void drop_limit(struct listing *l)
-{
-    struct read_command *c = arena_new(l->o.arena, struct read_command);
-    *c = *l->o.command;
-    c->partition_limit = 0;
-    l->o.command = c;
-}
-
 struct listing *listing_start(struct coord_read *read, const struct coord_read_options *o,
                               bool all_nodes, struct message_queue *out)
 {
@@ -197,8 +188,6 @@ struct listing *listing_start(struct coord_read *read, const struct coord_read_o
     l->trip_us = FAR_TRIP_US;
     if (all_nodes) {
         l->view = view_ref(o->env->view);
-        if (o->command->partition_limit && l->view->features < FEATURE_CONDITIONS)
-            drop_limit(l);
         err_t err = choose(l);
         if (err != OK) {
             l->count = 0;

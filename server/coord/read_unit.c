@@ -385,8 +385,7 @@ static void read_without(struct unit *u, uint32_t without, struct message_queue 
         u->horizon_s = r->o.env->horizon_at(r->o.env->horizon_ctx, u->command.table, u->token,
                                             u->command.now_s);
     set_budget(u);
-    if (read_asks_stretches(&r->o) && u->keyed && !u->shuns_stretches &&
-        u->view->features >= FEATURE_STRETCHES)
+    if (read_asks_stretches(&r->o) && u->keyed && !u->shuns_stretches)
         u->budget.stretch.level = STRETCH_FIRST;
     for (uint8_t i = 0; i < contacts.count; i++)
         ask_replica(u, contacts.replicas[i], u->keyed && i > 0, out);

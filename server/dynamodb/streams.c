@@ -277,7 +277,7 @@ err_t serve_describe_stream(struct call *c)
 bool stream_can_seal(const struct call *c, const struct table_stream *s)
 {
     const struct table *t = s->table ? schema_table_by_id(c->host->schema, &s->table->id) : NULL;
-    return view_seals(c->host->coord.view) && t && t->items->revision == s->items->revision;
+    return t && t->items->revision == s->items->revision;
 }
 
 void stream_seal(struct call *c, const struct shard_iterator *it, int64_t until_us)

@@ -63,7 +63,7 @@ err_t shard_iterator_read(struct call *c, struct bytes text, struct shard_iterat
 /* Returns the time of the oldest change that the stream still has. */
 int64_t stream_oldest_us(const struct call *c, const struct table_stream *s);
 
-/* False while a node of an older version is up, or if the table has changed or is gone. */
+/* False if the table has changed or is gone. */
 bool stream_can_seal(const struct call *c, const struct table_stream *s);
 /* Starts the request that seals the iterator's shard. Its answer is for stream_seal_take(). */
 void stream_seal(struct call *c, const struct shard_iterator *it, int64_t until_us);

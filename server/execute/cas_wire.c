@@ -13,7 +13,7 @@
  * own. */
 enum { TOLD_ROWS_BYTES_MAX = 1 << 20 };
 enum { ARENA_BYTES = 4096, PARTS_MAX = 65535 };
-enum { IS_READ = 1, IS_MASKED = 2, TELLS_ALL = 4, HAS_CHECKS = 8, HAS_NOW = 16, HAS_CALLS = 32 };
+enum { IS_READ = 1, IS_MASKED = 2, HAS_CHECKS = 8, HAS_NOW = 16, HAS_CALLS = 32 };
 enum { IS_OF_ITEMS = 64, HAS_RECEIPT = 128 };
 enum { STEP_WANTS_IMAGES = 1, STEP_IS_EXPIRY = 2 };
 /* A node that does not know imports refuses such a kind. It would ignore a flag. */
@@ -113,8 +113,8 @@ void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc)
     buf_be64(out, (uint64_t)c->token.value);
     buf_u8(out, (uint8_t)((c->run ? 0 : IS_READ) | (steps ? IS_OF_ITEMS : 0) |
                           (env->masks ? IS_MASKED : 0) | (c->has_receipt ? HAS_RECEIPT : 0) |
-                          TELLS_ALL | (c->run && env->guard ? HAS_CHECKS : 0) |
-                          (calls ? HAS_CALLS : 0) | (env->is_now_given ? HAS_NOW : 0)));
+                          (c->run && env->guard ? HAS_CHECKS : 0) | (calls ? HAS_CALLS : 0) |
+                          (env->is_now_given ? HAS_NOW : 0)));
     buf_u8(out, (uint8_t)c->serial);
     buf_u8(out, (uint8_t)c->commit);
     buf_u8(out, env->protocol_version);

@@ -6,7 +6,7 @@
  *               key lstr; of an update also [checks], [calls lstr], now_s zigzag, timestamp
  *               zigzag, count varint, (keyspace value, text lstr, count varint, value *) *, and
  *               with transactional tables 16 bytes that sum up its partitions and columns
- *   flags     = 1: a read | 2: masks are in force | 4: always set, and ignored |
+ *   flags     = 1: a read | 2: masks are in force | 4: ignored |
  *               8: it has checks (checks.h) | 16: now_s is the client's now_in_seconds |
  *               32: it has a record of calls (round_calls.h), and outcome 5 is understood |
  *               64: it is of items. After the timestamp come count varint and so many steps |
@@ -23,10 +23,7 @@
  *             | 4, error u8 (0: of a function, 1: size of a read, 2: tombstones), text lstr,
  *               the function's keyspace lstr, name lstr, count be16, argument type lstr *
  *             | 5 (its calls are too long), the rows that were read: an lstr for each partition
- *   answer    = columns be16, rows be32, specs lstr, rows to the end
- *
- * The previous release needs flag 4 to answer with the outcomes 3 and 4. Flag 128 goes only to
- * nodes that know FEATURE_CONFIRMED. */
+ *   answer    = columns be16, rows be32, specs lstr, rows to the end */
 #ifndef SERVER_EXECUTE_CAS_WIRE_H
 #define SERVER_EXECUTE_CAS_WIRE_H
 

@@ -10,7 +10,6 @@
 #include "server/execute/denylist.h"
 #include "server/execute/execute_priv.h"
 #include "server/execute/own_statements.h"
-#include "server/execute/seal.h"
 
 enum { CAS_ARENA_BYTES = 4096 };
 /* While the voters find large rows in a table, only one of so many SERIAL reads asks them for
@@ -107,16 +106,6 @@ static void send(struct request *r)
     message_push(h->out, &c->head);
 }
 
-/* Until an upgrade to the feature CONFIRMED is complete, a keyspace may lack its table for votes
- * (cql/schema/rounds.h). The first operation that needs the table then makes it. */
-static void make_rounds_table(struct request *r, struct bytes keyspace)
-{
-    struct buf text = buf_in(&r->arena);
-    rounds_put_creation(keyspace, ROUNDS_COMMENT_FLOORED, &text);
-    r->deadline.us = r->started.us + r->host->limits->request_timeout_us;
-    execute_ask_control(r, buf_bytes(&text), keyspace);
-}
-
 /* Returns the first table of the operation whose keyspace has no table for votes, or NULL. */
 static const struct table *without_rounds(const struct request *r)
 {
@@ -128,57 +117,17 @@ static const struct table *without_rounds(const struct request *r)
     return NULL;
 }
 
-/* Nobody votes on one partition that has one replica. */
-static bool is_judged_alone(const struct request *r)
+/* A system keyspace never has that table. One of an earlier release gets it from the first voter
+ * (server/control/control_rounds.c). */
+static err_t tell_no_rounds(struct request *r, const struct table *t)
 {
-    const struct execute_host *h = r->host;
-    const struct transaction_partition *p;
-    struct replicas all;
-    if (transaction_partitions(r->cas->run, &p) > 1)
-        return false;
-    if (view_is_alone(h->coord.view))
-        return true;
-    replicas_of(&h->coord, p->table->ks, p->token, &all);
-    return all.count == 1;
-}
-
-static void send_or_prepare(struct request *r)
-{
-    const struct table *t = without_rounds(r);
-    if (t && !is_judged_alone(r))
-        make_rounds_table(r, t->keyspace);
-    else
-        send(r);
-}
-
-/* The fate of the table is not known, but that of the operation is: it was not begun. */
-static err_t tell_no_rounds(struct request *r)
-{
-    struct bytes why = r->fail.message;
+    if (t->ks->is_system)
+        return fail_set(&r->fail, ERR_INVALID,
+                        "Conditional updates are not supported in the system keyspace %.*s",
+                        BYTES_FMT(t->keyspace));
     return fail_set(&r->fail, ERR_OVERLOADED,
-                    "Nothing was done, because the keyspace's Paxos table could not be created; "
-                    "retry later: %.*s",
-                    BYTES_FMT(why));
-}
-
-static void take_rounds_table(struct request *r, struct message *m)
-{
-    r->refs--;
-    if (m->err == OK && !r->answered) {
-        const struct table *t = without_rounds(r);
-        r->deadline.us = r->host->now.mono.us + r->host->limits->write_timeout_us;
-        if (t && !bytes_equal(t->keyspace, r->change->keyspace))
-            make_rounds_table(r, t->keyspace);
-        else
-            send(r);
-        return;
-    }
-    if (m->err != OK) {
-        r->fail = r->change->fail;
-        r->fail.arena = &r->arena;
-        request_fail(r, m->err == ERR_SERVER ? tell_no_rounds(r) : m->err);
-    }
-    execute_finish(r);
+                    "Nothing was done, because the upgrade has not created the keyspace's Paxos "
+                    "table yet; retry later");
 }
 
 static struct message_cas *new_message(struct request *r, uint16_t serial)
@@ -329,16 +278,11 @@ bool execute_look_again(struct request *r)
 {
     const struct read_command *c = select_command(r->run);
     int64_t wanted_s = last_expiry(r);
-    bool has_votes = execute_needs_barrier(r, c);
-    if (r->cas == NULL && !has_votes && wanted_s == 0)
+    if (r->cas == NULL && !execute_needs_barrier(r, c) && wanted_s == 0)
         return false;
     if (r->cas == NULL)
         new_look(r, c);
     r->is_looking = true;
-    if (!has_votes && wanted_s) {
-        make_rounds_table(r, c->table->keyspace);
-        return true;
-    }
     /* Another node would report neither the recorded time nor the last decision. Without read
      * repair the replicas stay different, so only that decision lets the read end. */
     r->cas->stays = coord_read_expiry(r->read, 0) != INT64_MAX || !table_has_read_repair(c->table);
@@ -448,7 +392,7 @@ static void start(struct request *r, err_t err)
         r->cas->table = p->table;
         r->cas->key = p->key;
         r->cas->token = p->token;
-        send_or_prepare(r);
+        send(r);
     }
 }
 
@@ -497,8 +441,7 @@ static err_t begin_items(struct request *r, struct item_step *steps, size_t coun
     c->loan = loan;
     if (loan)
         loan->holders++;
-    c->has_receipt =
-        count == 1 && r->request_id.n == sizeof c->receipt.b && view_seals(r->host->coord.view);
+    c->has_receipt = count == 1 && r->request_id.n == sizeof c->receipt.b;
     if (c->has_receipt)
         memcpy(c->receipt.b, r->request_id.p, sizeof c->receipt.b);
     err_t err = items_begin(steps, count, &env, &c->run);
@@ -581,15 +524,10 @@ static err_t tell_failure(struct request *r, err_t err)
 
 void execute_cas_reply(struct request *r, struct message *m)
 {
-    if (m->verb == VERB_CHANGE) {
-        take_rounds_table(r, m);
-        return;
-    }
     r->refs--;
     bool is_stale = m->err == ERR_STALE_EPOCH && !r->answered && r->cas->stage == CAS_NOTHING_DONE;
     if (is_stale && without_rounds(r)) {
-        /* The range gets more replicas, be it that others know it first. */
-        make_rounds_table(r, without_rounds(r)->keyspace);
+        execute_fail(r, tell_no_rounds(r, without_rounds(r)));
         return;
     }
     /* The table of rounds has been created since the operation was sent. */

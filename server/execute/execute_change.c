@@ -1,30 +1,22 @@
 /* Changes of the schema and of roles, and TRUNCATE: control carries them out. */
 #include "server/execute/execute_priv.h"
 
-struct message_change *execute_ask_control(struct request *r, struct bytes text,
-                                           struct bytes keyspace)
+void execute_change(struct request *r, struct bytes text, struct bytes keyspace)
 {
+    r->kind = REQUEST_CHANGE;
+    r->deadline.us = r->started.us + r->host->limits->truncate_timeout_us;
     struct message_change *c = r->change = arena_new(&r->arena, struct message_change);
     c->head = (struct message){.sender = &r->sender,
                                .from = r->host->shard,
                                .to = ENDPOINT_CONTROL,
                                .verb = VERB_CHANGE,
                                .needs_reply = true};
-    c->text = text;
-    c->keyspace = keyspace;
+    c->text = arena_dup(&r->arena, text);
+    c->keyspace = arena_dup(&r->arena, keyspace);
     c->arena = c->fail.arena = &r->arena;
     c->warnings = buf_in(&r->arena);
     r->refs = 1;
     message_push(r->host->out, &c->head);
-    return c;
-}
-
-void execute_change(struct request *r, struct bytes text, struct bytes keyspace)
-{
-    r->kind = REQUEST_CHANGE;
-    r->deadline.us = r->started.us + r->host->limits->truncate_timeout_us;
-    struct message_change *c =
-        execute_ask_control(r, arena_dup(&r->arena, text), arena_dup(&r->arena, keyspace));
     c->truncate = r->statement->kind == STATEMENT_TRUNCATE;
     /* Version 3 of the protocol cannot carry the warning. */
     c->may_be_unconfirmed = !c->truncate && r->caller->version >= 4;

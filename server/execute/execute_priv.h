@@ -161,10 +161,6 @@ err_t execute_set_deadline(struct request *r, int64_t default_us) MUST_USE;
 /* execute_change.c */
 /* Has control change the schema or the roles, or truncate a table. */
 void execute_change(struct request *r, struct bytes text, struct bytes keyspace);
-/* Sends control a statement, whose text is in r's arena. Returns r->change, which may be changed
- * until the turn ends. */
-struct message_change *execute_ask_control(struct request *r, struct bytes text,
-                                           struct bytes keyspace);
 void execute_change_reply(struct request *r, struct message *m);
 
 /* execute_write.c */

@@ -469,8 +469,7 @@ static void barrier_reply(struct request *r, struct message *m)
         request_leave_caller(r);
     }
     if (r->is_looking) {
-        /* Once the table of rounds is made, the rows are read again, and then it can look. */
-        look_reply(r, m->verb == VERB_CHANGE ? ERR_STALE_EPOCH : m->err);
+        look_reply(r, m->err);
         return;
     }
     if (m->err != OK || r->answered) {
@@ -503,7 +502,7 @@ static __attribute__((noinline)) void drop_if_overdrawn(struct request *r, struc
 
 void execute_select_reply(struct request *r, struct message *m)
 {
-    if (__builtin_expect(m->verb == VERB_CAS || m->verb == VERB_CHANGE, 0)) {
+    if (__builtin_expect(m->verb == VERB_CAS, 0)) {
         barrier_reply(r, m);
         return;
     }

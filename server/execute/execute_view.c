@@ -27,10 +27,8 @@ err_t execute_view_plan(struct request *r, const struct read_command **c,
     struct select_view_options o = {
         .base_rows = execute_estimate_rows(r->host, r->statement->base->table),
         .base_bytes = execute_estimate_bytes(r->host, r->statement->base->table),
-        /* Older nodes would return whole items, so that the digests would differ. */
-        .attributes = r->host->coord.view->features >= FEATURE_CONDITIONS ? r->attributes : NULL,
+        .attributes = r->attributes,
         .may_use_directory = !level_is_serial(r->consistency),
-        .may_split_place = r->host->coord.view->features >= FEATURE_CONFIRMED,
         .stale = r->host->stale_pointers};
     return select_view_begin(r->run, &o, c, position);
 }

@@ -11,14 +11,6 @@ void seal_merge(struct seal *into, struct seal other)
         into->scattered_us = other.scattered_us;
 }
 
-bool view_seals(const struct view *v)
-{
-    for (uint32_t i = 0; v->features < FEATURE_CONFIRMED && i < v->members_count; i++)
-        if (v->members[i].up && !member_knows(v, &v->members[i], FEATURE_CONFIRMED))
-            return false;
-    return true;
-}
-
 void seal_put_request(struct buf *out, const struct seal_request *r)
 {
     buf_be64(out, (uint64_t)r->first.value);

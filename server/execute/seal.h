@@ -6,7 +6,6 @@
 #ifndef SERVER_EXECUTE_SEAL_H
 #define SERVER_EXECUTE_SEAL_H
 
-#include "server/cluster/features.h"
 #include "server/cluster/view.h"
 
 struct seal_request {
@@ -36,9 +35,6 @@ static inline bool seal_is_settled(struct seal s)
 
 /* Leaves in `into` what both answers confirm. */
 void seal_merge(struct seal *into, struct seal other);
-
-/* True if all members that are up know seals and pins. The writes of others have no pins. */
-bool view_seals(const struct view *v);
 
 /* The functions that decode return ERR_CORRUPT. */
 void seal_put_request(struct buf *out, const struct seal_request *r);

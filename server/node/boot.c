@@ -62,9 +62,10 @@ static err_t get_optional(struct store *state, const char *key, struct arena *a,
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-/* The generation of the last process that kept METADATA_BEFORE_LOSS_KEY up to date. An earlier
- * release gives the shards newer schemas and leaves that state on disk, but it does change
- * "generation". The state is therefore valid only while the two generations are equal. */
+/* The generation of the last process that kept METADATA_BEFORE_LOSS_KEY up to date. Releases before
+ * 0.2.4 give the shards newer schemas and leave that state on disk, but they do change
+ * "generation". The state is therefore valid only while the two generations are equal. Release
+ * 0.2.4 checks that too, so without this key a rollback would lose an automatic snapshot. */
 #define KEEPER_KEY "before_loss_generation"
 
 /* Sets o->generation and stores it. It erases a state before a loss that is not valid any more. */

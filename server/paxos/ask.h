@@ -14,8 +14,7 @@
  *             bound ballot, promised ballot, accepted lstr, committed lstr,
  *             if pinned: earliest us be64, [receipts lstr], rows to the end
  *
- * The bit 0x20 of ask is is_for_read, and 0x10 is is_recent. Its bit 0x08, SETTLE and WITHDRAW need
- * FEATURE_CONFIRMED. */
+ * The bit 0x20 of ask is is_for_read, and 0x10 is is_recent. */
 #ifndef SERVER_PAXOS_ASK_H
 #define SERVER_PAXOS_ASK_H
 

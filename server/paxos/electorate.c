@@ -285,27 +285,19 @@ struct question *electorate_question(struct electorate *e, uint32_t voter, enum 
     return q;
 }
 
-/* Voters of the previous release are asked for neither pins nor receipts. */
-static void make_questions(struct electorate *e, uint32_t voters, struct ask *ask,
+static void make_questions(struct electorate *e, uint32_t voters, const struct ask *ask,
                            struct message_queue *questions)
 {
     const struct question *last = NULL;
-    bool wants_pin = ask->wants_pin, was_newer = false;
-    struct bytes receipts = ask->receipts;
     for (uint32_t left = voters; left; left &= left - 1) {
         struct question *q = electorate_question(e, lowest_bit(left), ask->what);
-        bool is_newer =
-            member_knows(e->all.view, electorate_member(e, q->voter), FEATURE_CONFIRMED);
-        ask->wants_pin = wants_pin && is_newer;
-        ask->receipts = is_newer ? receipts : BYTES_NULL;
         if (ask->wants_pin)
             q->pinned = ask->ballot;
-        if (last && is_newer == was_newer)
+        if (last)
             buf_put_bytes(&q->message.request, buf_bytes(&last->message.request));
         else
             ask_put(&q->message.request, ask);
         last = q;
-        was_newer = is_newer;
         message_push(questions, &q->message.head);
     }
 }

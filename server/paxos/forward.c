@@ -100,9 +100,7 @@ void forwards_free(struct forwards *f)
 
 bool forwards_can(const struct forwards *f, const struct message_cas *c, const struct member *m)
 {
-    return !c->stays && c->env && m->up &&
-           (!c->has_receipt || member_knows(f->shard->host.coord.view, m, FEATURE_CONFIRMED)) &&
-           !peers_avoids(f->peers, m->number);
+    return !c->stays && c->env && m->up && !peers_avoids(f->peers, m->number);
 }
 
 static void lead_here(struct forwards *f, struct message_cas *c)

@@ -20,14 +20,13 @@ static struct mono_us now_of(const struct electorate *e)
 
 /* --- Deputies --------------------------------------------------------------------------------- */
 
-/* Returns the live voters that know offers, and are in the datacenter of that one. */
+/* Returns the live voters that are in the datacenter of that one. */
 static uint32_t datacenter_of(const struct electorate *e, uint32_t voter)
 {
     uint32_t same = 0;
     for (uint32_t left = e->offering.voters; left; left &= left - 1) {
         const struct member *m = electorate_member(e, lowest_bit(left));
-        if (bytes_equal(m->dc, electorate_member(e, voter)->dc) &&
-            member_knows(e->all.view, m, FEATURE_OFFERS))
+        if (bytes_equal(m->dc, electorate_member(e, voter)->dc))
             same |= bit(lowest_bit(left));
     }
     return same;

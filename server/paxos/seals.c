@@ -103,9 +103,7 @@ static bool may_have_later_write(const struct seals *s, const struct message_sea
 static err_t seal_shard(struct seals *s, struct message_seal *m, uint64_t *seq)
 {
     const struct execute_host *h = &s->shard->host;
-    /* After a rollback, writes go by the clock again, and no reader may be ahead of them. */
-    bool may_roll_back = h->coord.view->features < FEATURE_CONFIRMED;
-    int64_t us_max = h->now.wall.us + (may_roll_back ? 0 : PROMISE_AHEAD_US_MAX), pinned_us;
+    int64_t us_max = h->now.wall.us + PROMISE_AHEAD_US_MAX, pinned_us;
     int64_t until_us = m->request.until_us < us_max ? m->request.until_us : us_max;
     /* A shard that is rebuilt has lost its pins. */
     if (store_is_rebuilding(s->shard->store))

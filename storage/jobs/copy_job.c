@@ -148,7 +148,7 @@ static err_t begin_table(struct copy_job *j, struct fail *fail)
     const struct store *s = j->store;
     if (s->options.clones_tables && j->result.bytes_before >= kv_bytes(s->env) / CLONE_TIMES_MAX)
         j->clone = kv_clone_begin(s->env, j->to.directory);
-    if (j->clone == NULL && !(s->options.clones_tables && j->to.with_runs && j->to.earlier))
+    if (j->clone == NULL && !(s->options.clones_tables && j->to.earlier))
         return begin_copy_of_table(j, fail);
     if (j->clone == NULL) {
         j->link = xmalloc(sizeof *j->link);
@@ -156,7 +156,7 @@ static err_t begin_table(struct copy_job *j, struct fail *fail)
                                         .directory = j->to.directory,
                                         .map_bytes = kv_map_bytes(s->env)};
     }
-    err_t err = j->to.with_runs ? settle(j) : OK;
+    err_t err = settle(j);
     return err == OK ? OK : fail_copy(s, err, fail);
 }
 
@@ -350,7 +350,7 @@ static err_t finish(struct store *s, struct copy_job *j)
 err_t store_copy_settle(struct store *s, struct copy_job *j, bool *has_more, struct fail *fail)
 {
     ensure(j->done && j->store == s);
-    *has_more = j->to.with_runs && !j->is_settled;
+    *has_more = j->to.directory && !j->is_settled;
     if (!*has_more)
         return OK;
     err_t err = finish(s, j);
@@ -370,18 +370,16 @@ err_t store_copy_end(struct store *s, struct copy_job *j, bool wanted, struct co
                      struct fail *fail)
 {
     ensure(s->is_copied && j->store == s);
-    ensure(!wanted || !j->done || j->is_settled == j->to.with_runs);
+    ensure(!wanted || !j->done || j->is_settled || j->to.directory == NULL);
     err_t err = wanted && j->done ? finish(s, j) : OK;
     bool stays = wanted && j->done && !j->swaps && err == OK;
-    j->result.bytes_after = !stays    ? kv_bytes(s->env)
-                            : j->copy ? kv_copy_bytes(j->copy)
-                                      : j->copied + saved_runs_bytes(j->runs);
+    j->result.bytes_after = stays ? j->copied + saved_runs_bytes(j->runs) : kv_bytes(s->env);
     j->result.has_runs = j->runs != NULL;
     saved_runs_end(j->runs, true);
     if (j->link)
         end_link(j, false);
     if (j->copy)
-        s->shed = kv_copy_end(j->copy, stays);
+        s->shed = kv_copy_end(j->copy, false);
     if (j->clone)
         kv_clone_end(j->clone, stays);
     if (out)

@@ -23,18 +23,16 @@ bool store_has_room_to_compact(const struct store *s);
 struct table_copy {
     /* It is made; its parent must be there. Both directories must outlive the job. */
     const char *directory;
-    /* Saves the runs of the same commit too (saved_runs.h). Otherwise their rows are left out. */
-    bool with_runs;
-    /* NULL, or the directory of an earlier copy with runs. It is linked if the level is still the
-     * same, and store_options.clones_tables is set (saved_level.h). */
+    /* NULL, or the directory of an earlier copy. It is linked if the level is still the same, and
+     * store_options.clones_tables is set (saved_level.h). */
     const char *earlier;
 };
-/* Begins to copy one table. The copy is without the node's state and hash trees, and is read with
- * the schema that s has now (restore.h). It is a clone (storage/kv/kv_clone.h) if the table is a
- * large part of the file, and the file system can share blocks. Unless it is a clone, all of its
- * rows are read and checked. store_is_busy() must be false. Returns NULL with fail: ERR_NOT_FOUND
- * if nothing of the table is stored, ERR_ALREADY_EXISTS if the directory holds a copy, ERR_CORRUPT,
- * or as above. */
+/* Begins to copy one table, with the runs of the same commit (saved_runs.h). The copy is without
+ * the node's state and hash trees, and is read with the schema that s has now (restore.h). It is a
+ * clone (storage/kv/kv_clone.h) if the table is a large part of the file, and the file system can
+ * share blocks. Unless it is a clone, all of its rows are read and checked. store_is_busy() must be
+ * false. Returns NULL with fail: ERR_NOT_FOUND if nothing of the table is stored,
+ * ERR_ALREADY_EXISTS if the directory holds a copy, ERR_CORRUPT, or as above. */
 struct copy_job *store_table_copy_begin(struct store *s, const struct table *t,
                                         struct table_copy to, struct fail *fail);
 
@@ -51,8 +49,8 @@ void copy_job_progress(const struct copy_job *j, size_t *bytes, size_t *total);
  * that there is now; further steps keep it so. ERR_DISK_FULL also where memtables need the room. */
 err_t copy_job_step(struct copy_job *j, size_t bytes_max, bool *done, struct fail *fail) MUST_USE;
 
-/* Must be called before a job that is done is ended, while store_is_busy() is false. A copy with
- * runs then catches up for the last time, and takes the runs of that commit. *has_more: the job is
+/* Must be called before a job that is done is ended, while store_is_busy() is false. The copy of a
+ * table then catches up for the last time, and takes the runs of that commit. *has_more: the job is
  * to be stepped until it is done again. Errors are those of store_copy_end(), and ERR_CORRUPT. */
 err_t store_copy_settle(struct store *s, struct copy_job *j, bool *has_more,
                         struct fail *fail) MUST_USE;
@@ -65,7 +63,7 @@ struct copy_result {
 /* Frees the job, and gives it up unless it is `wanted` and done. Then store_is_busy() must be
  * false; what was written since the last step is copied, and the new file takes the place of the
  * old one. ERR_BUSY: the table was dropped or truncated meanwhile, and nothing is left of the copy.
- * A job with runs may leave files when it is given up, since deleting them can take long: the
+ * The copy of a table may leave files when it is given up, since deleting them can take long: the
  * caller removes its directory. out may be NULL. */
 err_t store_copy_end(struct store *s, struct copy_job *j, bool wanted, struct copy_result *out,
                      struct fail *fail) MUST_USE;

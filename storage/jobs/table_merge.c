@@ -31,10 +31,8 @@ err_t table_merge_begin(struct table_merge *m, const struct store *s, struct kv_
     m->tree = (struct hash_tree_writer){0};
     TRY(kv_slot_create(txn, stored->kv_slot));
     if (table->base == NULL) { /* an index has no hash tree */
-        bool records_newest = store_allows_file_version(s, LEVEL_FORMAT_CORRECTIONS);
-        if (records_newest)
-            TRY(store_format_raise(s, txn, LEVEL_FORMAT_CORRECTIONS));
-        TRY(hash_tree_begin(&m->tree, txn, stored, m->rules.buckets, records_newest));
+        TRY(store_format_raise(s, txn, LEVEL_FORMAT_CORRECTIONS));
+        TRY(hash_tree_begin(&m->tree, txn, stored, m->rules.buckets));
         m->w.tree = &m->tree;
     }
     return level_writer_begin(&m->w, txn, stored, &setup);

@@ -263,9 +263,9 @@ err_t hash_tree_follow(struct kv_txn *txn, struct level_table *table, struct buc
 }
 
 err_t hash_tree_begin(struct hash_tree_writer *w, struct kv_txn *txn, struct level_table *table,
-                      struct bucket_rule buckets, bool records_newest)
+                      struct bucket_rule buckets)
 {
-    *w = (struct hash_tree_writer){.txn = txn, .table = table, .records_newest = records_newest};
+    *w = (struct hash_tree_writer){.txn = txn, .table = table};
     w->delta.rule = w->stored.rule = buckets;
     return hash_tree_follow(txn, table, buckets, &w->puts);
 }
@@ -290,7 +290,7 @@ static err_t leave(struct hash_tree_writer *w)
     bucket_sums_clear(&w->delta);
     w->puts++;
     head.is_trusted &= !untrusted;
-    if (w->records_newest && newest > head.newest)
+    if (newest > head.newest)
         head.newest = newest;
     return record_put(w->txn, w->table->slot, w->leaf, &w->stored, head);
 }

@@ -68,7 +68,7 @@ struct hash_tree_writer {
     uint32_t leaf;
     /* active: the leaf in hand is one that the tree has. */
     bool has_leaf, active;
-    bool untrusted, changed, records_newest;
+    bool untrusted, changed;
     /* The stamp_unit() of the newest entry that was added to the leaf in hand. */
     uint32_t newest;
     /* How many records were written. */
@@ -81,10 +81,9 @@ struct hash_tree_writer {
  * be built anew. */
 err_t hash_tree_follow(struct kv_txn *txn, struct level_table *table, struct bucket_rule buckets,
                        uint64_t *puts) MUST_USE;
-/* Begins to write the tree of a table, after doing what hash_tree_follow() does. With
- * records_newest, the file must have LEVEL_FORMAT_CORRECTIONS. */
+/* Begins to write the tree of a table, after doing what hash_tree_follow() does. */
 err_t hash_tree_begin(struct hash_tree_writer *w, struct kv_txn *txn, struct level_table *table,
-                      struct bucket_rule buckets, bool records_newest) MUST_USE;
+                      struct bucket_rule buckets) MUST_USE;
 /* Says of which partition the following changes are. It is cheap when partitions come in the order
  * of their tokens. */
 err_t hash_tree_partition(struct hash_tree_writer *w, struct token token, struct bytes pk) MUST_USE;

@@ -354,7 +354,7 @@ enum {
     LEVEL_FORMAT_COLUMNS,
     LEVEL_FORMAT_CORRECTIONS,
     /* The version that every cluster can read, and which a file gets with its first job. */
-    LEVEL_FORMAT_WRITTEN = LEVEL_FORMAT_COLUMNS,
+    LEVEL_FORMAT_WRITTEN = LEVEL_FORMAT_CORRECTIONS,
     LEVEL_FORMAT_NEWEST = LEVEL_FORMAT_CORRECTIONS
 };
 

@@ -93,8 +93,8 @@ uint64_t store_sweep_ask(struct store *s, const struct table *t, const struct to
 /* A new TTL limit waits while the level has values without a TTL, even if a run deletes them. */
 bool repair_must_sweep(const struct store *s, const struct table *t)
 {
-    return !store_allows_file_version(s, LEVEL_FORMAT_CORRECTIONS) || table_is_rounds(t) ||
-           store_has_holes(s, t) || store_lacks(s, t) || table_ttl_stage(t) == TTL_AWAITS_BOUND;
+    return table_is_rounds(t) || store_has_holes(s, t) || store_lacks(s, t) ||
+           table_ttl_stage(t) == TTL_AWAITS_BOUND;
 }
 
 uint64_t store_sums_ask(struct store *s, const struct table *t, const struct token_set *tokens,

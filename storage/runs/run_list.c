@@ -192,7 +192,7 @@ static void put_run(struct buf *b, struct run *r)
     for (size_t i = 0; i < NUMBERS; i++)
         buf_varint(b, *numbers.of[i]);
     buf_be32(b, r->identity.stamp);
-    buf_zigzag(b, INT64_MIN); /* an earlier release then purges nothing until it has swept */
+    buf_zigzag(b, INT64_MIN); /* `since`, which is not read */
     buf_zigzag(b, r->made_s);
     buf_lstr(b, run_bound_bytes(&r->least_ck));
     buf_lstr(b, run_bound_bytes(&r->greatest_ck));

@@ -180,7 +180,7 @@ def test_a_link_of_one_direction(make_cluster):
 
 
 def test_with_earlier_nodes(make_cluster, earlier):  # noqa: F811
-    """Every second node gets this program, which gossips in another way among so many."""
+    """Every second node gets this program. Among so many, nodes gossip in another way."""
     cluster = make_cluster({'a': 20}, 'num_tokens=4', timeout_s=280, program=earlier)
     session = cluster.session(cluster.nodes[0])
     cluster.keyspace(session, 'ks', a=3)

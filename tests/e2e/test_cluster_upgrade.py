@@ -19,31 +19,29 @@ import dynamo
 import helenus
 import ledger
 import mixed
+import releases
 import test_cluster_stream as stream
 import test_expiry as expiry
+import test_runs as runs
 import test_vectors as vectors
 from admin import Admin
 from directories import record_cluster, record_pieces
+from releases import OLDER, PREVIOUS, PREVIOUS_FORMAT
 from test_backup import digest, load as load_table
 from test_backup_time import OFTEN, moment, turn_on
 from test_nodetool import nodetool, program as nodetool_program
-from test_old_directory import PREVIOUS_VERSION
 from test_view_directories import await_directory, state, view
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 
-OLDER = ['aefcd1d4806b247e4a1cad69bf5d574a015612e9', '563ed6ae5be721efed7d93fd601514f85ffe77aa',
-         '96b775a3f9d4784deaaf841e7dc25156056d9419',
-         WITH_BACKUPS := '1c597a3c582c55bac01c0ab9a46a232a60c471e9',
-         WITH_PLANES := '7ad5839f6eaa8b0656bc6ee7ff72d06395a59e8f']  # the last that writes them
-PREVIOUS = os.environ.get('HELENUS_UPGRADE_FROM', 'e874b9a8b777a9e981e00eb83bf46ccaea0dfcf8')
+WITH_BACKUPS, WITH_PLANES = '0.2.1', '0.2.2'  # the latter is the last that writes them
 WORKLOADS = (mixed.LargeRows, mixed.Counters, mixed.Conditions, mixed.Indexes, mixed.Views,
              mixed.Siblings, mixed.Transactions, mixed.ChangeLogs)
 HOLD = 'hold_new_formats: true\n'
 
 
-def upgrades_from(*commits):
-    return pytest.mark.parametrize('earlier', commits, ids=[c[:8] for c in commits], indirect=True)
+def upgrades_from(*numbers):
+    return pytest.mark.parametrize('earlier', numbers, indirect=True)
 
 
 @pytest.fixture(scope='module')
@@ -52,7 +50,9 @@ def earlier(request, tmp_path_factory):
 
 
 def program_of(wanted, tmp_path_factory):
-    """An earlier helenusd. What is built is kept in build/earlier."""
+    """The helenusd of the release with that number. What is built is kept in build/earlier."""
+    commit = releases.COMMITS[wanted]
+    wanted = os.environ.get('HELENUS_UPGRADE_FROM', commit) if wanted == PREVIOUS else commit
     if os.access(wanted, os.X_OK):
         return pathlib.Path(wanted).resolve()
 
@@ -95,7 +95,7 @@ def all_answers(cluster, nodes):
 
 
 def format_of(cluster, node):
-    return int((cluster.directory / node / 'data' / 'format').read_text().split()[2])
+    return releases.format_of(cluster.directory / node / 'data')
 
 
 def restart_all(cluster, program):
@@ -175,9 +175,11 @@ def test_all_nodes_go_back_while_new_formats_are_held(make_cluster, earlier):
                               text=True, check=False)
         return done.stdout + done.stderr
     restart(cluster.nodes[:2], helenus.binary(), HOLD)
-    assert f'{cluster.nodes[2]}:7000 runs 0.2.0' in ask('health')
-    assert re.search(rf'0.2.0(\+\S+)?: \[{cluster.nodes[2]}:7000\]', ask('describecluster'))
-    assert 'upgrade it first' in ask('releaseformats')
+    version = subprocess.check_output([earlier, '--version'], text=True).split()[1]
+    has_new_formats = releases.FORMAT > PREVIOUS_FORMAT
+    assert f'{cluster.nodes[2]}:7000 runs {version}' in ask('health')
+    assert f'{version}: [{cluster.nodes[2]}:7000]' in ask('describecluster')
+    assert ('upgrade it first' in ask('releaseformats')) == has_new_formats
     restart(cluster.nodes[2:], helenus.binary(), HOLD)
     assert 'another version' not in ask('health')
 
@@ -190,23 +192,31 @@ def test_all_nodes_go_back_while_new_formats_are_held(make_cluster, earlier):
 
     restart(cluster.nodes, helenus.binary(), HOLD)
     assert ask('releaseformats') == ''
-    with pytest.raises(RuntimeError, match='format'):
+    if has_new_formats:
+        with pytest.raises(RuntimeError, match='format'):
+            restart([first], earlier)
+        cluster.expected_dead.add(first)
+    else:
         restart([first], earlier)
-    cluster.expected_dead.add(first)
+        assert all_answers(cluster, cluster.nodes) == expected
 
 
-def test_a_cluster_that_has_held_its_formats_since_an_older_release(make_cluster, earlier,
-                                                                    tmp_path_factory):
-    older = program_of(WITH_PLANES, tmp_path_factory)
+@pytest.mark.parametrize('founder', [PREVIOUS, OLDER[-1]])
+def test_a_cluster_that_holds_its_formats_goes_there_and_back(make_cluster, earlier, founder,
+                                                              tmp_path_factory):
+    """If it has held them since an older release, the first upgraded node ends that under load."""
     cluster = make_cluster({'dc1': 3}, 'num_tokens=8', 'hold_new_formats=true',
-                           *mixed.settings(WORKLOADS), program=older)
+                           *mixed.settings(WORKLOADS),
+                           program=program_of(founder, tmp_path_factory))
+    record_cluster.write(cluster, [*record_cluster.before(), *record_cluster.without_the_third()],
+                         'ALL')
+    expected = all_answers(cluster, cluster.nodes)
     restart_all(cluster, earlier)
     first = cluster.nodes[0]
     session, unretried = cluster.aware('dc1', retry=RetryPolicy()), cluster.aware('dc1')
-    cluster.keyspace(session, 'ks', dc1=3)
     session.execute(ledger.TABLE)
     features = mixed.Mixed(cluster, unretried, WORKLOADS)
-    assert format_of(cluster, first) < PREVIOUS_VERSION
+    assert (format_of(cluster, first) < PREVIOUS_FORMAT) == (founder != PREVIOUS)
     with ledger.Ledger([session] * 3) as load, features:
         for program in helenus.binary(), earlier:
             cluster.use(program)
@@ -217,15 +227,66 @@ def test_a_cluster_that_has_held_its_formats_since_an_older_release(make_cluster
                 cluster.reached_by(unretried)
                 load.progress()
                 features.progress()
-                assert {format_of(cluster, n) for n in cluster.nodes} == {PREVIOUS_VERSION}
+                assert {format_of(cluster, n) for n in cluster.nodes} == {PREVIOUS_FORMAT}
     assert not load.failures, (len(load.failures), load.failures[:5])
     load.check(cluster.session(first), 'ALL', 'after the rollback')
     features.check(cluster.session(first))
+    assert all_answers(cluster, cluster.nodes) == expected
+
+
+def test_runs_that_held_formats_have_left_are_repaired_and_saved(make_cluster, earlier,
+                                                                 tmp_path_factory):
+    """One node has run only while the formats were held, and is down when that ends. It returns
+    with the previous release. Each release then reads what the other has written."""
+    cluster = make_cluster({'dc1': 3}, 'hold_new_formats=true', 'hinted_handoff_enabled=false',
+                           'dynamic_snitch=false', *runs.SETTINGS,
+                           program=program_of(OLDER[-1], tmp_path_factory))
+    new, old, absent = cluster.nodes
+    table = runs.Table(cluster.wire(new), 3, "WITH read_repair = 'NONE'")
+    cluster.agree()
+
+    def start(program, *nodes):
+        cluster.use(program)
+        cluster.start(*nodes)
+        for node in set(cluster.nodes) - cluster.expected_dead:
+            cluster.sees(node, 'ks.t')
+
+    def change(level):
+        table.change(cluster.wire(old), level)
+        for node in set(cluster.nodes) - cluster.expected_dead:
+            ask_earlier(cluster, node, 'flush')
+
+    table.put(cluster.wire(old), range(runs.KEYS), 'ALL')
+    change('ALL')
+    change('ALL')
+    cluster.stop(*cluster.nodes)
+    start(earlier, *cluster.nodes)
+    change('ALL')
+    assert format_of(cluster, absent) < PREVIOUS_FORMAT
+    cluster.kill(absent)
+    cluster.stop(new)
+    start(helenus.binary(), new)
+    change('QUORUM')
+    start(earlier, absent)
+    assert list((cluster.directory / absent).glob('data/shards/*/runs/*.mdb'))
+    nodetool(new, 'repair', 'ks')
+    for node in cluster.nodes:
+        table.check(cluster.wire(node))
+    nodetool(new, 'snapshot', '-t', 'saved', 'ks')
+    assert list((cluster.directory / new).glob('data/snapshots/saved/**/*.run'))
+
+    cluster.stop(new)
+    start(earlier, new)
+    table.check(cluster.wire(new))
+    assert 'no errors found' in nodetool(new, 'verify', '-f')
+    cluster.wire(new).query('DROP KEYSPACE ks')
+    nodetool(new, 'restoresnapshot', '-t', 'saved')
+    table.check(cluster.wire(new))
 
 
 def test_a_new_node_joins_a_cluster_that_holds_its_formats(make_cluster, earlier, tmp_path_factory):
     cluster = make_cluster({'dc1': 3}, 'num_tokens=8', 'hold_new_formats=true',
-                           program=program_of(WITH_PLANES, tmp_path_factory))
+                           program=program_of(OLDER[-1], tmp_path_factory))
     record_cluster.write(cluster, [*record_cluster.before(), *record_cluster.without_the_third()],
                          'ALL')
     restart_all(cluster, earlier)
@@ -237,7 +298,7 @@ def test_a_new_node_joins_a_cluster_that_holds_its_formats(make_cluster, earlier
 
 
 @upgrades_from(*OLDER)
-def test_an_older_cluster_is_upgraded_only_with_all_nodes_stopped(make_cluster, earlier):
+def test_an_older_cluster_is_upgraded_only_with_all_nodes_stopped(make_cluster, earlier, request):
     cluster = make_cluster({'dc1': 3}, 'num_tokens=8', program=earlier)
     first = cluster.nodes[0]
     record_cluster.write(cluster, [*record_cluster.before(), *record_cluster.without_the_third()],
@@ -247,8 +308,8 @@ def test_an_older_cluster_is_upgraded_only_with_all_nodes_stopped(make_cluster, 
     cluster.use(helenus.binary())
     with pytest.raises(RuntimeError):
         cluster.start(first)
-    assert re.search('upgrade all nodes to release e874b9a8 first, or stop all nodes',
-                     cluster.log_text(first))
+    assert re.search(f'runs Helenus {request.node.callspec.params["earlier"]}, .* upgrade all nodes '
+                     f'to release {PREVIOUS} first, or stop all nodes', cluster.log_text(first))
     assert format_of(cluster, first) == before
     cluster.use(earlier)
     cluster.start(first)
@@ -257,7 +318,7 @@ def test_an_older_cluster_is_upgraded_only_with_all_nodes_stopped(make_cluster, 
     restart_all(cluster, helenus.binary())
     assert all_answers(cluster, cluster.nodes) == expected
     clusters.eventually(lambda: min(format_of(cluster, n) for n in cluster.nodes)
-                        > PREVIOUS_VERSION)
+                        == releases.FORMAT)
 
 
 @upgrades_from(*OLDER[1:])
@@ -459,9 +520,11 @@ def test_an_old_view_gets_a_directory_when_altered(make_cluster, earlier):
     assert 'view_without_directory' not in str(admin.get('health'))
 
 
-def test_a_stream_is_read_through_an_upgrade_and_a_rollback(make_cluster, earlier):
+@pytest.mark.parametrize('founder', [PREVIOUS, OLDER[-1]])
+def test_a_stream_is_read_through_an_upgrade_and_a_rollback(make_cluster, earlier, founder,
+                                                            tmp_path_factory):
     cluster = make_cluster({'dc1': 3}, f'dynamodb_port={dynamo.PORT}', 'hold_new_formats=true',
-                           program=earlier)
+                           program=program_of(founder, tmp_path_factory))
     urls = [dynamo.url_of(node) for node in cluster.nodes]
     table = dynamo.create(dynamo.client(urls[0]), types={'p': 'S'}, StreamSpecification={
         'StreamEnabled': True, 'StreamViewType': 'NEW_IMAGE'})
@@ -471,7 +534,7 @@ def test_a_stream_is_read_through_an_upgrade_and_a_rollback(make_cluster, earlie
     def counts():
         return [int(r['dynamodb']['NewImage']['n']['N']) for r in reader.poll()]
 
-    for program in helenus.binary(), earlier, helenus.binary():
+    for program in earlier, helenus.binary(), earlier:
         cluster.use(program)
         for node in cluster.nodes:
             cluster.stop(node)
@@ -487,50 +550,19 @@ def test_a_stream_is_read_through_an_upgrade_and_a_rollback(make_cluster, earlie
         clusters.eventually(lambda count=count: counts() == list(range(1, count + 1)), 60)
 
 
-def test_a_reader_that_is_ahead_of_the_clock_misses_nothing_after_a_rollback(make_cluster, earlier):
-    cluster = make_cluster({'dc1': 3}, f'dynamodb_port={dynamo.PORT}', 'hold_new_formats=true',
-                           program=earlier)
-    url, keys = dynamo.url_of(cluster.nodes[0]), []
-    table = dynamo.create(dynamo.client(url), types={'p': 'S'}, StreamSpecification={
-        'StreamEnabled': True, 'StreamViewType': 'KEYS_ONLY'})
-    cluster.agree()
-    reader = dynamo.Reader(url, table)
-
-    def write_and_read():
-        db = dynamo.client(url)
-        for key in map(str, range(len(keys), len(keys) + 50)):
-            db.put_item(TableName=table, Item={'p': dynamo.S(key)})
-            keys.append(key)
-        assert len(reader.wait_for(len(keys))) == len(keys)
-
-    # Records are dated ahead after a restart. Their times go back with the older version.
-    for program in helenus.binary(), helenus.binary(), earlier:
-        cluster.use(program)
-        cluster.stop(*cluster.nodes)
-        cluster.start(*cluster.nodes)
-        for node in cluster.nodes:
-            cluster.sees(node, f'dynamodb."{table}"')
-        write_and_read()
-
-
-def test_an_old_keyspace_needs_no_voters_for_its_first_conditional_write(make_cluster, earlier):
-    cluster = make_cluster({'east': 2, 'west': 1}, program=earlier)
+def test_an_old_keyspace_needs_no_voters_for_its_first_conditional_write(make_cluster, earlier,
+                                                                         tmp_path_factory):
+    """It gets its Paxos table before the first upgraded node takes clients."""
+    cluster = make_cluster({'east': 2, 'west': 1}, 'hold_new_formats=true',
+                           program=program_of(OLDER[-1], tmp_path_factory))
+    restart_all(cluster, earlier)
     (node,) = cluster.of('west')
     cluster.wire(node).query("CREATE KEYSPACE ks WITH replication = "
                              "{'class': 'NetworkTopologyStrategy', 'east': 2, 'west': 1}")
     cluster.wire(node).query('CREATE TABLE ks.t (k int PRIMARY KEY)')
-
-    def has_paxos_table():
-        """The statement is always refused, and its error tells."""
-        with pytest.raises(Exception, match='is kept for a table|already existing') as refusal:
-            cluster.wire(node).query('CREATE TABLE ks.helenus_rounds (k int PRIMARY KEY)')
-        return 'already existing' in str(refusal.value)
-
+    cluster.stop(node)
     cluster.use(helenus.binary())
-    for upgraded in cluster.nodes:
-        cluster.stop(upgraded)
-        cluster.start(upgraded)
-    clusters.eventually(has_paxos_table, 60, 'the Paxos table', 0.2)
+    cluster.start(node)
     cluster.kill(*cluster.of('east'))
     applied = cluster.wire(node).query('INSERT INTO ks.t (k) VALUES (1) IF NOT EXISTS',
                                        cl='LOCAL_QUORUM', serial='LOCAL_SERIAL')

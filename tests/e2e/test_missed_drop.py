@@ -43,14 +43,14 @@ def insert(cluster, node, table):
         c.query(f'INSERT INTO ks.{table} (k) VALUES ({k})')
 
 
-def interrupted(make_cluster, tmp_path, founder=None):
+def interrupted(make_cluster, tmp_path, founder=None, program=None):
     """Returns a cluster and its node that was killed after it had stored the DROP of ks.t. The node
     misses the rehearsal, and its flush hangs, so its rows are only in the commit log."""
     faults = Faults(tmp_path)
     cluster = make_cluster({'dc1': 3}, 'hold_new_formats=true', program=founder)
     first, _, node = cluster.nodes
     cluster.stop()
-    cluster.use(helenus.binary())
+    cluster.use(program or helenus.binary())
     cluster.start(*cluster.nodes[:-1])
     cluster.start(node, env=faults.environment)
     create(cluster, node)
@@ -81,7 +81,7 @@ def test_the_next_start_takes_the_snapshot(make_cluster, tmp_path):
 @pytest.mark.long  # it builds an earlier release
 def test_a_node_that_waits_to_finish_its_upgrade(make_cluster, tmp_path_factory):
     """Two of five voters are no majority, but one of them tells the other of the DROP."""
-    cluster = make_cluster({'dc1': 5}, program=program_of('7ad5839f', tmp_path_factory))
+    cluster = make_cluster({'dc1': 5}, program=program_of('0.2.2', tmp_path_factory))
     first, *_, node = cluster.nodes
     create(cluster, node)
     insert(cluster, node, 't')
@@ -104,8 +104,8 @@ def test_a_node_that_waits_to_finish_its_upgrade(make_cluster, tmp_path_factory)
 
 
 @pytest.mark.long
-def test_a_rollback_in_between_loses_no_later_writes(make_cluster, tmp_path, earlier):  # noqa: F811
-    """The previous release gives its shards the newer schema, so they must not get the older."""
+def test_the_previous_release_takes_the_snapshot_after_a_rollback(make_cluster, tmp_path,
+                                                                  earlier):  # noqa: F811
     cluster, node = interrupted(make_cluster, tmp_path, founder=earlier)
     cluster.use(earlier)
     cluster.start(node)
@@ -114,4 +114,23 @@ def test_a_rollback_in_between_loses_no_later_writes(make_cluster, tmp_path, ear
     cluster.kill(node)
     cluster.use(helenus.binary())
     cluster.start(node)
+    assert keys(cluster, node, 'later') == list(range(ROWS))
+    for each in cluster.nodes:
+        restore(each)
+    assert keys(cluster, node, 't') == list(range(ROWS))
+
+
+@pytest.mark.long
+def test_an_earlier_rollback_loses_no_later_writes(make_cluster, tmp_path, tmp_path_factory):
+    """Release 0.2.3 gives its shards the newer schema, so they must not get the older."""
+    older = program_of('0.2.3', tmp_path_factory)
+    cluster, node = interrupted(make_cluster, tmp_path, founder=older,
+                                program=program_of('0.2.4', tmp_path_factory))
+    cluster.use(older)
+    cluster.start(node)
+    cluster.sees(node, 'ks.later')
+    insert(cluster, node, 'later')
+    cluster.kill()
+    cluster.use(helenus.binary())
+    cluster.start()
     assert keys(cluster, node, 'later') == list(range(ROWS))

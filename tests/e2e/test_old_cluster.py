@@ -71,6 +71,23 @@ def test_it_serves_when_there_is_one(waiting, tmp_path, way):
     assert 'a rollback to an earlier release is no longer possible' in cluster.log_text(node)
 
 
+def test_the_first_request_can_be_a_conditional_write(make_cluster, tmp_path):
+    """ks has no Paxos table. The nodes take no clients until the first voter has added it."""
+    cluster = recorded_cluster(make_cluster, tmp_path, THREES[0].with_name('three-e874b9a8.tar.gz'))
+    cluster.expected_dead |= set(cluster.nodes)
+    processes = [cluster.launch(node) for node in cluster.nodes[:2]]
+
+    def connect():
+        with contextlib.suppress(ConnectionRefusedError):
+            return cluster.wire(cluster.nodes[1])
+    try:
+        query = eventually(connect, pause_s=0.001).query
+        assert query('INSERT INTO ks.late (k) VALUES (2) IF NOT EXISTS').rows == [[b'\1']]
+    finally:
+        for process in processes:
+            terminate(process)
+
+
 def test_probes_are_answered_during_the_replay_after_the_wait(waiting, tmp_path, monkeypatch):
     """The replay reports its progress to systemd's socket, and waits there while that is full."""
     cluster, start = waiting

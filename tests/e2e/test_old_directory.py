@@ -14,6 +14,7 @@ import pytest
 
 import admin
 import clusters
+import releases
 import shard_file
 from test_snapshots import nodetool
 
@@ -21,7 +22,6 @@ DIRECTORIES = sorted((pathlib.Path(__file__).resolve().parent / 'directories').g
 
 
 THREES = sorted(DIRECTORIES[0].parent.glob('three-*.tar.gz'))
-PREVIOUS_VERSION = 68  # of the directories of e874b9a8
 
 
 def test_directories_are_recorded():
@@ -147,7 +147,7 @@ def transactions_go_on(c, level):
     assert numbers(logged) == sorted([*before, 2, 9])  # an insert and its postimage
 
 
-@pytest.fixture(params=['v3', 'v-e874b9a8'])
+@pytest.fixture(params=['v3', 'v-e874b9a8', 'v-77b1b329'])
 def packed(request, tmp_path):
     return extracted(DIRECTORIES[0].parent / f'{request.param}.tar.gz', tmp_path)
 
@@ -174,22 +174,16 @@ def test_a_snapshot_is_restored(make_node, packed):
 def test_only_formats_after_the_previous_release_are_held_back(make_node, packed):
     node = make_node('--cluster-name', 'recorded', '--hold-new-formats', 'true',
                      directory_of_node=packed / 'data').start()
-
-    def version():
-        return int((node.directory / 'format').read_text().splitlines()[0].split()[-1])
     node.connect().query('CREATE TABLE packed.later (k int PRIMARY KEY)')
-    assert version() == PREVIOUS_VERSION
+    assert releases.format_of(node.directory) == releases.PREVIOUS_FORMAT
     nodetool(node, 'releaseformats')
-    assert version() > PREVIOUS_VERSION
+    assert releases.format_of(node.directory) == releases.FORMAT
 
 
 def test_an_idle_node_gets_all_features(make_node, packed):
-    def version(node):
-        return (node.directory / 'format').read_text().splitlines()[0]
-    newest = version(make_node().start())
+    assert releases.format_of(make_node().start().directory) == releases.FORMAT
     node = make_node('--cluster-name', 'recorded', directory_of_node=packed / 'data').start()
-    clusters.eventually(lambda: version(node) == newest)
-    assert not newest.endswith(f' {PREVIOUS_VERSION}')
+    clusters.eventually(lambda: releases.format_of(node.directory) == releases.FORMAT)
 
 
 def test_a_backup_is_restored(make_node, packed):

@@ -11,7 +11,6 @@ from clusters import eventually
 from directories.record_items import HOUR_S, ITEMS, OPTIONS, STREAM, TABLES, count_once, item
 from dynamo import Reader, S, column, items_of, refused, values
 from faults import Faults
-from sstables.importing import nodetool
 from test_old_directory import extracted
 
 
@@ -76,19 +75,12 @@ def test_cql_honours_deletion_protection(start_after):
         query(text)
 
 
-def test_streams_are_kept_only_with_the_new_formats(start_after):
-    node = start_after(30, '--hold-new-formats', 'true')
+def test_streams_are_kept_when_they_end(start_after):
+    node = start_after(30)
     db = dynamo.client(node.url)
     arns = [Reader(node.url, table).arn for table in ('streamed', 'ended')]
-    changes = [(db.delete_table, {'TableName': 'streamed'}),
-               (db.update_table, {'TableName': 'ended', 'StreamSpecification': STREAM})]
-    for function, parameters in changes:
-        assert 'hold_new_formats' in refused(dynamo.INVALID, function,
-                                             **parameters)['Error']['Message']
-    db.delete_table(TableName='indexed')
-    nodetool(node, 'releaseformats')
-    for function, parameters in changes:
-        function(**parameters)
+    db.delete_table(TableName='streamed')
+    db.update_table(TableName='ended', StreamSpecification=STREAM)
     db.put_item(TableName='ended', Item=item(ITEMS))
     assert [len(Reader(node.url, arn=arn).finish()) for arn in arns] == [ITEMS, ITEMS]
     assert len(Reader(node.url, 'ended').wait_for(1)) == 1

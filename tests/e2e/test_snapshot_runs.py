@@ -10,8 +10,7 @@ import tempfile
 import pytest
 
 from admin import Admin
-from test_old_directory import extracted
-from test_runs import KEYS, Table, add_runs, filled, run_files
+from test_runs import filled
 from test_snapshot_files import put_back
 from test_snapshots import directory_of, nodetool
 
@@ -101,19 +100,3 @@ def test_snapshots_on_another_file_system(make_node):
         rows = take(node, wire, table, 'a')
         assert list(pathlib.Path(elsewhere).rglob('*-*.run'))
         assert restored(node, wire, table, 'a') == rows
-
-
-def test_runs_are_swept_while_new_formats_are_held(make_node, tmp_path):
-    old = extracted(pathlib.Path(__file__).parent / 'directories' / 'v-e874b9a8.tar.gz', tmp_path)
-    node = make_node('--sorted-runs-from-size=0MiB', '--hold-new-formats=true',
-                     '--cluster-name=recorded', directory_of_node=old / 'data').start()
-    wire = node.connect()
-    wire.query('DROP KEYSPACE IF EXISTS ks')
-    table = Table(wire)
-    table.put(wire, range(2 * KEYS))
-    nodetool(node, 'flush')
-    add_runs(node, wire, table, 1)
-    assert run_files(node)
-    rows = take(node, wire, table, 'a')
-    assert version_of(node, 'a') == 2 and not inodes(node, 'a', '*.run')
-    assert restored(node, wire, table, 'a') == rows

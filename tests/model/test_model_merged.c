@@ -226,7 +226,6 @@ static void expect_same(struct world *w, struct picture a, struct picture b, con
 static void reopen(struct world *w)
 {
     node_restart(&w->node);
-    store_allow_file_version(w->node.store, LEVEL_FORMAT_CORRECTIONS);
     store_runs_pause(w->node.store, NULL, has_dropped(w));
 }
 

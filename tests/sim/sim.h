@@ -20,6 +20,9 @@
 
 #include <sys/types.h>
 
+/* Upgraded nodes know a made-up feature, so that there is one even just after a release. */
+enum { SIM_FEATURES = FEATURES_KNOWN + 1 };
+
 enum {
     /* A cluster has so many at most, and with --large so many. */
     SIM_NODES_FEW = 7,

@@ -73,7 +73,7 @@ void sim_node_init(struct sim *s, uint32_t index)
 {
     struct sim_node *n = &s->nodes[index];
     const struct sim_options *o = &s->options;
-    *n = (struct sim_node){.sim = s, .index = index, .features = FEATURES_KNOWN};
+    *n = (struct sim_node){.sim = s, .index = index, .features = SIM_FEATURES};
     if (index < o->nodes_count - o->late_nodes)
         n->features = o->old_features;
     arena_init(&n->arena, 0);
@@ -374,7 +374,7 @@ void sim_node_boot(struct sim_node *n)
     booting = n;
     if (n->kills) { /* whoever starts again has been upgraded, at the latest the second time */
         if (!n->is_overlooked || s->phase != SIM_RUN)
-            n->features = FEATURES_KNOWN;
+            n->features = SIM_FEATURES;
         n->is_overlooked = false;
         sim_trouble(n, 0);
     }

@@ -46,7 +46,7 @@ static bool answers(const struct sim *s, const struct sim_node *n)
 {
     return n->up && control_is_ready(n->machines.control) && n->paused_until <= s->now_us &&
            !n->wrecked && n->threads[n->machines.loops_count].stuck_until <= s->now_us &&
-           n->features == FEATURES_KNOWN && !sim_is_changing(s) &&
+           n->features == SIM_FEATURES && !sim_is_changing(s) &&
            n->index < s->options.nodes_count - s->options.going &&
            control_view(n->machines.control)->members_count > 1;
 }

@@ -390,7 +390,7 @@ static void draw_mishaps(struct sim *s, struct prng *r)
     o->returns = o->read_level != CL_ONE && sim_chance(r, 60);
     o->holds_hints = sim_has(s, MIX(SLOPPY)) && !sim_has(s, mix_of_kind(KIND_MEMBERS)) &&
                      !o->gc_grace_s && sim_chance(r, 20);
-    o->old_features = sim_has(s, MIX(UPGRADE)) ? FEATURES_FLOOR : FEATURES_KNOWN;
+    o->old_features = sim_has(s, MIX(UPGRADE)) ? FEATURES_FLOOR : SIM_FEATURES;
     if (sim_has(s, MIX(AGES)))
         o->hints = false;
     if (sim_has(s, MIX(LOST_WRITES)))

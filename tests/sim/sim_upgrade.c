@@ -1,8 +1,8 @@
 /* A rolling upgrade: see faults.h. All nodes run this program, but at first they say that they know
  * only the features of the previous release (server/cluster/features.h), and refuse entries of the
- * metadata log that need more. A node that starts again knows all, so that newer features come into
- * force under load. In some runs it holds them back, until it has started once more after all are
- * upgraded. The linker puts the wrappers in front of the real functions. */
+ * metadata log that need more. A node that starts again knows SIM_FEATURES, so that newer features
+ * come into force under load. In some runs it holds them back, until it has started once more after
+ * all are upgraded. The linker puts the wrappers in front of the real functions. */
 #include "tests/sim/faults.h"
 #include "tests/wrap.h"
 
@@ -10,7 +10,7 @@ enum { STRAGGLES_US = 4000000 };
 
 bool sim_is_outdated(const struct sim_node *n)
 {
-    return n->features < FEATURES_KNOWN || (n->holds_formats && !n->sim->holds_formats);
+    return n->features < SIM_FEATURES || (n->holds_formats && !n->sim->holds_formats);
 }
 
 static uint32_t features_in_force(const struct sim_node *n)
@@ -21,7 +21,7 @@ static uint32_t features_in_force(const struct sim_node *n)
 
 bool sim_decide_hold(struct sim_node *n)
 {
-    return n->features == FEATURES_KNOWN && n->sim->holds_formats;
+    return n->features == SIM_FEATURES && n->sim->holds_formats;
 }
 
 void sim_end_hold(struct sim *s)
@@ -37,7 +37,7 @@ void sim_end_hold(struct sim *s)
 static bool are_all_upgraded(const struct sim *s)
 {
     for (uint32_t i = 0; i < s->options.nodes_count; i++)
-        if (s->nodes[i].features < FEATURES_KNOWN || !s->nodes[i].up)
+        if (s->nodes[i].features < SIM_FEATURES || !s->nodes[i].up)
             return false;
     return true;
 }
@@ -69,7 +69,7 @@ int64_t strike_upgrade(struct sim *s)
 bool sim_is_upgrading(const struct sim *s, const struct sim_op *op)
 {
     for (uint32_t i = 0; i < s->options.nodes_count; i++)
-        if (s->nodes[i].features < FEATURES_KNOWN || s->nodes[i].holds_formats)
+        if (s->nodes[i].features < SIM_FEATURES || s->nodes[i].holds_formats)
             return true;
     return sim_has(s, MIX(UPGRADE)) && !sim_is_calm(s, op);
 }

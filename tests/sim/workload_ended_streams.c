@@ -79,7 +79,7 @@ void see_ended_streams(struct sim *s, const struct view *v)
     m->is_deleting = t && t->is_deleting;
     if (t && !(t->is_deleting && items_have_stream(t)))
         m->deleted = label_of(BYTES_NULL);
-    else if (*m->enabled.text && v->features >= FEATURE_CONFIRMED)
+    else if (*m->enabled.text)
         m->deleted = m->enabled;
     m->enabled = t && items_have_stream(t) && !t->is_deleting ? m->latest : label_of(BYTES_NULL);
 }

@@ -76,7 +76,7 @@ void measuring_options(struct sim *s, uint32_t nodes, uint32_t replicas)
 {
     struct sim_options *o = &s->options;
     *o = (struct sim_options){.mix = o->mix,
-                              .old_features = FEATURES_KNOWN,
+                              .old_features = SIM_FEATURES,
                               .read_repair = true,
                               .nodes_count = nodes,
                               .dcs_count = 1,

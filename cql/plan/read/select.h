@@ -82,8 +82,6 @@ struct select_view_options {
     /* NULL, or the attributes of items that the reader looks at. Items may come without others. */
     const struct attribute_names *attributes;
     bool may_use_directory;
-    /* All nodes read the paging state of a page that ends between keys such as 1.5 and 1.50. */
-    bool may_split_place;
     struct stale_pointer_sink *stale; /* or NULL */
 };
 /* Begins to read a materialized view (statement->base is set): what is to be read first is

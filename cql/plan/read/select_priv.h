@@ -311,7 +311,6 @@ struct select_run { /* the scratch block is right behind it */
     /* Rows of a view that share a place, as of the keys 1.5 and 1.50, are ordered by the forms of
      * their keys. Unless this is empty, those at `position` from this form on are yet to come. */
     struct bytes next_form;
-    bool may_split_place; /* a page may end between such rows */
     struct filters filters;
     /* The conditions that indexes can answer, the most promising first. */
     struct candidate_condition *candidates;

@@ -345,7 +345,7 @@ static bool shares_place(struct select_run *r, const struct cur *ops)
     if (__builtin_expect(r->statement->base == NULL, 1) || r->finished || !r->position.rows_begun ||
         op_next(&next, &op) != OK || op.kind != OP_ROW || !bytes_equal(op.ck, r->position.ck))
         return false;
-    if (r->may_split_place) {
+    if (!r->select->groups) {
         r->next_form = arena_dup(r->env->arena, select_view_form(op.body));
         return false;
     }

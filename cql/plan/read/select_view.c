@@ -540,7 +540,6 @@ err_t select_view_begin(struct select_run *r, const struct select_view_options *
     v->no_rows = v->rows = v->other = buf_in(r->env->arena);
     v->keys = arena_array(r->env->arena, struct wanted_key, r->command.keys_count);
     r->view_read = v;
-    r->may_split_place = o->may_split_place && !r->select->groups;
     sort_keys(r);
     TRY(begin_base(r));
     take_filters(r);

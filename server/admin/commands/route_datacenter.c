@@ -163,7 +163,7 @@ static bool is_followed(const struct removal *x)
     const struct keyspace *ks;
     for (size_t i = 0; (ks = schema_next_keyspace(x->s->schema, &i));)
         if (keyspace_follows_members(ks) && has_replicas_in(&ks->replication, x->dc))
-            return x->s->features < FEATURE_CONFIRMED; /* an older version may never do it */
+            return false;
     return true;
 }
 

@@ -164,8 +164,7 @@ static int count_staying(const struct metadata_state *s)
 }
 
 /* False after a refusal: without this node, a keyspace would have fewer replicas than the last
- * ALTER KEYSPACE has asked for. Keyspaces that follow the members do not count, unless an older
- * version, which does not move them to another datacenter, may drive the change. */
+ * ALTER KEYSPACE has asked for. Keyspaces that follow the members do not count. */
 static bool check_factors(struct admin_request *r, const struct metadata_state *s)
 {
     const struct keyspace *ks;
@@ -174,8 +173,7 @@ static bool check_factors(struct admin_request *r, const struct metadata_state *
         if (ks->is_virtual || ks->is_system)
             continue;
         struct metadata_supply left = metadata_supply_without(s, x, self_of(r));
-        if (left.nodes >= left.factor ||
-            (automatic_replication_of(ks) && (left.nodes || s->features >= FEATURE_CONFIRMED)))
+        if (left.nodes >= left.factor || automatic_replication_of(ks))
             continue;
         admin_refuse(r, 409,
                      "Not enough live nodes to maintain replication factor in keyspace %.*s (RF = "

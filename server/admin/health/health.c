@@ -52,8 +52,8 @@ static void judge_members(struct judge *j)
         address_format(m->internode, address);
         if (m->is_too_old) {
             note(j, HEALTH_ERROR, ITEM_mixed_versions,
-                 json_sprintf("%s runs %.*s, which is too old for this cluster, and counts as down",
-                              address, BYTES_FMT(m->version)),
+                 json_sprintf("%s runs %s, which is too old for this cluster, and counts as down",
+                              address, features_release(m->features)),
                  "Upgrade that node. Hints are stored for it in the meantime");
             continue;
         }
@@ -442,8 +442,7 @@ static const char *catch_up_advice(const struct judge *j, const struct member *m
     if (!m->up)
         return "Start the node. Automatic repair then repairs it first";
     if (m->missed_since_s == 0)
-        return "The node is being told. If it runs an older version, run nodetool repair on it; "
-               "this warning then stays until it is upgraded";
+        return "The node is being told. Automatic repair then repairs it first";
     if (!repair->enabled || repair->paused)
         return "Automatic repair is off or paused: run nodetool repair on that node. Reads prefer "
                "other replicas in the meantime";

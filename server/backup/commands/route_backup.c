@@ -648,8 +648,7 @@ static void begun(struct job *j)
     j->phase = "copying rows";
     j->total = (double)x->record.tables_count;
     /* The pieces of a base have tombstones, which a sum does not cover behind its cut-off. */
-    x->has_sections =
-        !x->record.head.is_base && control_view(j->admin->control)->features >= FEATURE_MERGED_RUNS;
+    x->has_sections = !x->record.head.is_base;
     if (!x->has_sections) {
         recorded(j);
         return;

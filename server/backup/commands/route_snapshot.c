@@ -498,17 +498,11 @@ static void flushed(struct admin_request *r)
         snapshot_ask_holdings(r, &t->manifest.tables, begin_copies);
 }
 
-/* Until all nodes can restore runs, these are swept into the level as well. */
 static void flush(struct admin_request *r)
 {
-    const struct taking *t = r->state;
-    json_t *names = json_array();
-    for (size_t i = 0; !t->copy.with_runs && i < t->manifest.tables.count; i++)
-        json_array_append_new(names, json_string(t->manifest.tables.items[i].name));
     admin_ask_shards(
         r, ADMIN_SWEEP,
-        json_pack("{s:o,s:b}", "tables", names, "skip_flush", (int)admin_flag(r, "skip_flush")),
-        flushed);
+        json_pack("{s:[],s:b}", "tables", "skip_flush", (int)admin_flag(r, "skip_flush")), flushed);
 }
 
 /* The tag given, or the time; NULL after a refusal. */
@@ -558,7 +552,6 @@ void route_snapshot(struct admin_request *r)
         .cql = snapshot_describe(control_view(r->admin->control)->schema, &tables, &r->arena),
         .schema = buf_bytes(&schema),
         .copy = {.tables = tables,
-                 .with_runs = control_view(r->admin->control)->features >= FEATURE_MERGED_RUNS,
                  .parts = arena_array(&r->arena, struct snapshot_part, tables.count)},
         .options = &r->admin->options,
         .fail = {.arena = &r->arena}};

@@ -160,9 +160,9 @@ static bool plan(struct comparison *c, const struct table *t)
     const struct view *v = c->shard->host.coord.view;
     const struct view_keyspace *ks = t ? view_keyspace(v, t->keyspace) : NULL;
     int64_t now_s = wall_s(c->shard->host.now.wall);
-    if (c->shard->is_drained || v->features < FEATURE_MERGED_RUNS ||
-        v->changes.step != CHANGE_WAITING || now_s < x->sum.from_s || now_s >= x->sum.until_s ||
-        ks == NULL || ks->placement == NULL || ks->placement->ring->tokens_count == 0)
+    if (c->shard->is_drained || v->changes.step != CHANGE_WAITING || now_s < x->sum.from_s ||
+        now_s >= x->sum.until_s || ks == NULL || ks->placement == NULL ||
+        ks->placement->ring->tokens_count == 0)
         return false;
     for (size_t i = 0; i < x->ranges_count; i++)
         if (!add_range(c, t, ks->placement->ring, x->ranges[i]))

@@ -73,8 +73,7 @@ void upkeep_note_copy(struct upkeep *u, struct copy_result result)
 static bool may_be_dumped(const struct upkeep *u, const struct table *t)
 {
     const struct store *s = u->shard->store;
-    return store_can_copy(s, t) &&
-           !(copy_of(u)->with_runs && (store_has_runs(s, t) || store_has_damaged_runs(s, t)));
+    return store_can_copy(s, t) && !store_has_runs(s, t) && !store_has_damaged_runs(s, t);
 }
 
 static struct table_copy place_of_copy(struct upkeep *u, const char *name)
@@ -82,7 +81,6 @@ static struct table_copy place_of_copy(struct upkeep *u, const char *name)
     const struct snapshot_copy *c = copy_of(u);
     const char *earlier = c->earlier[u->next];
     return (struct table_copy){.directory = directory_of_shard(u, c->directory, name),
-                               .with_runs = c->with_runs,
                                .earlier = earlier ? directory_of_shard(u, earlier, name) : NULL};
 }
 

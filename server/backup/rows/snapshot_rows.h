@@ -40,8 +40,6 @@ struct snapshot_tables {
 struct snapshot_copy {
     const char *directory;
     struct snapshot_tables tables;
-    /* True if runs are saved too. Otherwise the asker has had them swept. */
-    bool with_runs;
     /* For each table: NULL, or the directory of a snapshot whose copies of it may be linked. */
     const char **earlier;
     /* The reply, with one element for each table. The asker zeroes them. */

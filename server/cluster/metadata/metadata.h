@@ -151,6 +151,8 @@ struct metadata_options {
     err_t (*persist)(void *ctx, struct bytes key, struct bytes value);
     void *persist_ctx;
     uint32_t features; /* that this program knows: FEATURES_KNOWN */
+    /* metadata_barred_marks(), or NULL if no schema needs a feature. */
+    uint32_t (*barred_marks)(uint32_t in_force);
     /* Called before the first state that needs so many features is persisted, so that an older
      * program can be told that the directory is not for it; durable when it returns. May be
      * NULL. */
@@ -161,6 +163,9 @@ struct metadata_options {
     /* The node takes automatic snapshots: see metadata_before_loss(). */
     bool keeps_before_loss;
 };
+
+/* Returns the marks that no schema may have with so many features in force (features.def). */
+uint32_t metadata_barred_marks(uint32_t in_force);
 
 struct metadata;
 

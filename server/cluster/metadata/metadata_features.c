@@ -76,13 +76,18 @@ err_t metadata_features_make(struct metadata *m, struct proposal *p, bool *done,
     return OK;
 }
 
-err_t metadata_features_check(struct metadata *m, const struct schema *s, struct fail *fail)
+uint32_t metadata_barred_marks(uint32_t in_force)
 {
     uint32_t barred = 0;
-#define X(name, number, marks, ...) barred |= number > m->state->features ? (marks) : 0;
+#define X(name, number, marks, ...) barred |= number > in_force ? (marks) : 0;
 #include "server/cluster/features.def"
 #undef X
-    if (!(s->marks & barred))
+    return barred;
+}
+
+err_t metadata_features_check(struct metadata *m, const struct schema *s, struct fail *fail)
+{
+    if (m->o.barred_marks == NULL || !(s->marks & m->o.barred_marks(m->state->features)))
         return OK;
     if (m->state->features >= m->o.features)
         return fail_set(fail, ERR_INVALID, "%s", too_old);

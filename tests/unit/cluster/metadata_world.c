@@ -74,6 +74,13 @@ static err_t persist(void *ctx, struct bytes key, struct bytes value)
     return ERR_IO;
 }
 
+#define NEXT_MARK (1u << 31)
+
+static uint32_t barred_marks(uint32_t in_force)
+{
+    return in_force < FEATURES_NEXT ? NEXT_MARK : 0;
+}
+
 static err_t keep_features(void *ctx, uint32_t features)
 {
     struct machine *x = ctx;
@@ -372,6 +379,7 @@ void machine_start(struct machine *x)
                                  .persist = persist,
                                  .persist_ctx = x,
                                  .features = x->features,
+                                 .barred_marks = barred_marks,
                                  .holds_features = x->holds,
                                  .keep_features = keep_features};
     struct fail fail = {.arena = &w->arena};
@@ -472,7 +480,7 @@ static err_t add_table(struct cluster *w, struct schema **s, struct bytes ks, bo
     TRY(schema_create_table(*s, &def, &env, &change, &fail));
     schema_unref(*s);
     *s = change.schema;
-    (*s)->marks |= needs_feature ? SCHEMA_HAS_RESERVED : 0;
+    (*s)->marks |= needs_feature ? NEXT_MARK : 0;
     return OK;
 }
 
@@ -705,7 +713,7 @@ void cluster_init(struct cluster *w, uint64_t seed, int count)
     for (int i = 0; i < count; i++) {
         struct machine *x = &w->machines[i];
         *x = (struct machine){
-            .w = w, .index = i, .num_tokens = 4, .features = FEATURES_KNOWN, .back_at = INT64_MAX};
+            .w = w, .index = i, .num_tokens = 4, .features = FEATURES_NEXT, .back_at = INT64_MAX};
         x->id.b[0] = 0xAB;
         x->id.b[15] = (uint8_t)(i + 1);
         x->address =

@@ -7,6 +7,9 @@
 
 #include "server/cluster/metadata/metadata_priv.h"
 
+/* The machines know a made-up feature, so that there is one even just after a release. */
+enum { FEATURES_NEXT = FEATURES_KNOWN + 1 };
+
 enum { MACHINES_MAX = 9, EPOCHS_MAX = 512, KEYS_MAX = 64, WISHES_MAX = 1200, SECOND = 1000 * 1000 };
 
 struct disk {

@@ -941,7 +941,7 @@ static void test_a_new_cluster_has_all_features(void **state)
     (void)state;
     begin(59, 1);
     machine_found(&w.machines[0]);
-    assert_int_equal(state_of(0)->features, FEATURES_KNOWN);
+    assert_int_equal(state_of(0)->features, FEATURES_NEXT);
     end();
 }
 
@@ -950,21 +950,21 @@ static void test_an_upgrade(void **state)
 {
     (void)state;
     begin_old(60);
-    restart_with(0, FEATURES_KNOWN, false);
-    restart_with(1, FEATURES_KNOWN, false);
+    restart_with(0, FEATURES_NEXT, false);
+    restart_with(1, FEATURES_NEXT, false);
     assert_not_in_force("127.0.0.3:7000 runs an older version of Helenus");
     assert_int_equal(wish(0, "old")->outcome, WISH_OK);
     machine_kill(&w.machines[2]);
     w.machines[2].back_at = INT64_MAX;
     cluster_run(&w, 60 * SECOND, NULL);
     assert_not_in_force("127.0.0.3:7000 is down and may run an older version");
-    w.machines[2].features = FEATURES_KNOWN;
+    w.machines[2].features = FEATURES_NEXT;
     w.machines[2].holds = true;
     machine_start(&w.machines[2]);
     cluster_run(&w, 60 * SECOND, NULL);
     assert_not_in_force("hold_new_formats is set");
-    restart_with(2, FEATURES_KNOWN, false);
-    assert_int_equal(state_of(2)->features, FEATURES_KNOWN);
+    restart_with(2, FEATURES_NEXT, false);
+    assert_int_equal(state_of(2)->features, FEATURES_NEXT);
     assert_int_equal(wish(1, "data_new")->outcome, WISH_OK);
     check_refused(&w.machines[3],
                   "this cluster uses features that only newer versions of Helenus support");
@@ -985,11 +985,11 @@ static void test_features_that_are_asked_for(void **state)
     (void)state;
     begin_old(62);
     for (int i = 0; i < 3; i++) {
-        restart_with(i, FEATURES_KNOWN, true);
+        restart_with(i, FEATURES_NEXT, true);
         metadata_propose_asked(w.machines[0].m, w.now, METADATA_FEATURES,
-                               &(struct change){.id = FEATURES_KNOWN});
+                               &(struct change){.id = FEATURES_NEXT});
         cluster_run(&w, 2 * SECOND, NULL);
-        assert_int_equal(state_of(i)->features, i < 2 ? FEATURES_FLOOR : FEATURES_KNOWN);
+        assert_int_equal(state_of(i)->features, i < 2 ? FEATURES_FLOOR : FEATURES_NEXT);
     }
     end();
 }

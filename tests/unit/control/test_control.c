@@ -738,12 +738,12 @@ static void test_a_node_below_the_floor_stops_if_an_older_one_runs(void **state)
     (void)state;
     struct cluster *c = &cluster;
     begin(c, 3);
-    announce_features(c, 2, FEATURES_FLOOR - 1);
+    announce_features(c, 2, 58);
     UNTIL(c, seen(c, 0, 2)->is_too_old, 2);
     struct metadata_state *s = (void *)metadata_current(c->nodes[0].control->metadata);
     s->features = FEATURES_FLOOR - 1;
-    UNTIL(c, has_failed_with(c, 0, "127.0.0.3:7000 runs Helenus"), 2);
-    assert_true(has_failed_with(c, 0, "upgrade all nodes to release " FEATURES_FLOOR_RELEASE));
+    UNTIL(c, has_failed_with(c, 0, "127.0.0.3:7000 runs Helenus 0.2.2,"), 2);
+    assert_true(has_failed_with(c, 0, features_release(FEATURES_FLOOR)));
     assert_true(has_failed_with(c, 0, "stop all nodes"));
     assert_ptr_equal(metadata_current(c->nodes[0].control->metadata), s);
     end(c);

@@ -1,7 +1,6 @@
 // Updates that another node judges: whatever is on its way for how long, none is judged once its
 // client may have given it up, and none is given up while it may still be judged.
 #include "cql/schema/rounds.h"
-#include "server/cluster/features.h"
 #include "server/execute/cas_wire.h"
 #include "server/paxos/ask.h"
 #include "server/paxos/peer_clock.h"
@@ -53,7 +52,6 @@ static void show(struct world *w, uint32_t members_count)
                                  .dc = now->members[0].dc,
                                  .rack = bytes_str("rack2"),
                                  .internode = {.ip = {127, 0, 0, 2}, .ip_bytes = 4, .port = 7000},
-                                 .features = FEATURES_KNOWN,
                                  .up = true}};
     const struct token *tokens[] = {w->node.own_tokens, theirs};
     uint32_t counts[] = {w->node.own_tokens_count, 1};
@@ -293,6 +291,26 @@ static void an_update_from_before_the_table_of_rounds_is_sent_again(void **state
     end(&w, &c);
 }
 
+static void an_update_that_needs_votes_is_refused_without_their_table(void **state)
+{
+    (void)state;
+    struct world w;
+    struct client c;
+    begin(&w, &c);
+    update(&w, &c);
+    message_reply(&w.queue, asked, ERR_OVERLOADED); /* so this node leads it */
+    struct answer a = client_receive(&c);
+    assert_true(a.arrived);
+    assert_int_equal(load_be32(a.body.p), err_protocol_code(ERR_OVERLOADED));
+    assert_int_equal(client_query_error(&c,
+                                        "INSERT INTO system_traces.sessions (session_id) VALUES "
+                                        "(now()) IF NOT EXISTS",
+                                        NULL, 0),
+                     err_protocol_code(ERR_INVALID));
+    assert_null(vote);
+    end(&w, &c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -300,6 +318,7 @@ int main(void)
         cmocka_unit_test(nobody_gives_up_what_may_be_judged),
         cmocka_unit_test(the_first_answer_to_a_read_counts),
         cmocka_unit_test(an_update_from_before_the_table_of_rounds_is_sent_again),
+        cmocka_unit_test(an_update_that_needs_votes_is_refused_without_their_table),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

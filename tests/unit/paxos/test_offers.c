@@ -1,6 +1,5 @@
 // Offers on one real node, whose neighbours in two other datacenters are played by the test: what
 // it offers as a proposer, and what it does with offers as a deputy.
-#include "server/cluster/features.h"
 #include "server/paxos/offer_wire.h"
 #include "server/paxos/offers.h"
 #include "tests/unit/node/world.h"
@@ -69,7 +68,7 @@ static void answered(struct world *world, struct message *m)
 }
 
 /* Members 2, 4 are in the datacenter b, and 3, 5 in c. */
-static void show(uint32_t far_count, uint32_t features)
+static void show(uint32_t far_count)
 {
     const struct view *now = control_view(w.machines.control);
     struct member members[1 + FAR_MAX] = {now->members[0]};
@@ -82,7 +81,6 @@ static void show(uint32_t far_count, uint32_t features)
                                      .dc = bytes_str(i % 2 ? "b" : "c"),
                                      .rack = bytes_str("rack"),
                                      .internode = members[0].internode,
-                                     .features = features,
                                      .up = true};
         members[i].internode.ip[3] = i + 1u;
         theirs[i].value = i;
@@ -102,7 +100,7 @@ static void show(uint32_t far_count, uint32_t features)
 }
 
 /* All members are replicas. The first update only learns the clocks of the deputies. */
-static void begin(uint32_t far_count, uint32_t features)
+static void begin(uint32_t far_count)
 {
     world_start(&w);
     w.remote = remote;
@@ -116,10 +114,10 @@ static void begin(uint32_t far_count, uint32_t features)
              1 + far_count);
     client_query(&c, text);
     client_query(&c, "CREATE TABLE k.t (a int, b int, v int, t text, PRIMARY KEY (a, b))");
-    show(far_count, features);
+    show(far_count);
     client_query(&c, "INSERT INTO k.t (a, b) VALUES (1, 0) IF NOT EXISTS");
     assert_null(offers.head);
-    show(far_count, features); /* the first votes have made control publish its own view */
+    show(far_count); /* the first votes have made control publish its own view */
     prepares = 0;
 }
 
@@ -154,7 +152,7 @@ static void each_deputy_completes_a_majority(void **state)
 {
     (void)state;
     for (uint8_t each = 1; each <= 2; each++) {
-        begin(2u * each, FEATURES_KNOWN);
+        begin(2u * each);
         assert_true(send(INSERT));
         struct message *first = message_pop(&offers);
         struct offer o = offer_of(first);
@@ -174,7 +172,7 @@ static void the_base_of_an_offer_is_not_called_recent(void **state)
 {
     (void)state;
     struct ask accept;
-    begin(2, FEATURES_KNOWN);
+    begin(2);
     assert_true(send(INSERT));
     assert_int_equal(ask_get(offer_of(offers.head).accept, &accept), OK);
     assert_true(accept.base.mutation.n > 0);
@@ -185,7 +183,7 @@ static void the_base_of_an_offer_is_not_called_recent(void **state)
 static void a_failed_offer_is_followed_by_a_round(void **state)
 {
     (void)state;
-    begin(2, FEATURES_KNOWN);
+    begin(2);
     assert_true(send(INSERT));
     report(message_pop(&offers), 0);
     report(message_pop(&offers), 0);
@@ -197,7 +195,7 @@ static void a_failed_offer_is_followed_by_a_round(void **state)
 static void silent_deputies_delay_one_update_only(void **state)
 {
     (void)state;
-    begin(2, FEATURES_KNOWN);
+    begin(2);
     assert_true(send(INSERT));
     world_advance(&w, S / 10);
     assert_true(client_receive(&c).arrived);
@@ -208,7 +206,7 @@ static void silent_deputies_delay_one_update_only(void **state)
 static void what_would_be_unsafe_is_not_offered(void **state)
 {
     (void)state;
-    begin(2, FEATURES_KNOWN);
+    begin(2);
     assert_false(send("UPDATE k.t SET v = 1 WHERE a = 1 AND b = 1 IF v = 1")); /* it fails */
     assert_true(client_receive(&c).arrived);
     client_query(&c, "INSERT INTO k.t (a, b, v) VALUES (1, 5, 1) USING TTL 2");
@@ -228,13 +226,13 @@ static void a_verdict_on_near_rows_reaches_no_client(void **state)
 {
     (void)state;
     struct buf rows = {0}, large = {0};
-    begin(2, FEATURES_KNOWN);
+    begin(2);
     client_query(&c, "INSERT INTO k.t (a, b) VALUES (1, 9) USING TIMESTAMP 1");
     assert_true(send("UPDATE k.t SET v = 1 WHERE a = 1 AND b = 9 IF EXISTS"));
     buf_put_bytes(&rows, offer_of(offers.head).basis.rows);
     end();
 
-    begin(2, FEATURES_KNOWN);
+    begin(2);
     assert_true(send(INSERT)); /* the others wait for it, and then go together */
     buf_printf(&large, "UPDATE k.t SET t = '%*s' WHERE a = 1 AND b = 9 IF EXISTS%c", 70000, "", 0);
     send((const char *)large.p);
@@ -251,19 +249,10 @@ static void a_verdict_on_near_rows_reaches_no_client(void **state)
     end();
 }
 
-static void older_nodes_are_no_deputies(void **state)
-{
-    (void)state;
-    begin(2, FEATURE_OFFERS - 1);
-    assert_false(send(INSERT));
-    assert_true(client_receive(&c).arrived);
-    end();
-}
-
 static void a_node_that_drains_waits_for_the_limit(void **state)
 {
     (void)state;
-    begin(2, FEATURES_KNOWN);
+    begin(2);
     assert_true(send(INSERT));
     voters_are_silent = true;
     lose_offers();
@@ -305,7 +294,7 @@ static void any_bytes_get_an_answer(void **state)
 {
     (void)state;
     struct buf request = {0};
-    begin(2, FEATURES_KNOWN);
+    begin(2);
     assert_true(send(INSERT));
     buf_put_bytes(&request, buf_bytes(&bytes_of_message(offers.head)->request));
     struct token token = offer_of(offers.head).token;
@@ -375,7 +364,6 @@ int main(void)
         cmocka_unit_test(silent_deputies_delay_one_update_only),
         cmocka_unit_test(what_would_be_unsafe_is_not_offered),
         cmocka_unit_test(a_verdict_on_near_rows_reaches_no_client),
-        cmocka_unit_test(older_nodes_are_no_deputies),
         cmocka_unit_test(a_node_that_drains_waits_for_the_limit),
         cmocka_unit_test(any_bytes_get_an_answer),
         cmocka_unit_test(it_counts_only_voters_that_agree),

@@ -1,7 +1,6 @@
 // What a shard has promised, as proposers see it: also after its power was lost.
 #include "cql/schema/rounds.h"
 #include "cql/types/value.h"
-#include "server/cluster/features.h"
 #include "server/execute/seal.h"
 #include "server/paxos/ask.h"
 #include "server/paxos/cells.h"
@@ -699,40 +698,6 @@ static void many_writes_at_once_do_not_stop_readers(void **state)
     end(&w);
 }
 
-static void show_features(struct world *w, uint32_t features)
-{
-    const struct view *now = control_view(w->machines.control);
-    const struct token *tokens = w->node.own_tokens;
-    struct view_input input = {.epoch = now->epoch,
-                               .schema = now->schema,
-                               .self = now->members[0].host_id,
-                               .features = features,
-                               .members = now->members,
-                               .tokens = &tokens,
-                               .tokens_count = &w->node.own_tokens_count,
-                               .members_count = 1,
-                               .streams = now->streams};
-    struct view *v;
-    assert_int_equal(view_new(&input, &v, NULL), OK);
-    world_show(w, v);
-}
-
-// As after an upgrade. A proposer that did not pin its own node's promise would not release it.
-static void a_node_pins_its_own_promises_before_the_feature_is_in_force(void **state)
-{
-    (void)state;
-    struct world w;
-    begin_sealed(&w);
-    show_features(&w, FEATURE_CONFIRMED - 1);
-    struct ballot b = in(&w, 0);
-    pin(&w, b);
-    for (int i = 0; complete_us(&w) <= b.us; i++) {
-        assert_in_range(i, 0, 60);
-        world_advance(&w, second_us / 10);
-    }
-    end(&w);
-}
-
 static void a_seal_dates_later_writes_and_outlasts_power(void **state)
 {
     (void)state;
@@ -820,7 +785,6 @@ int main(void)
         cmocka_unit_test(a_pin_is_closed_also_after_a_loss_of_power),
         cmocka_unit_test(an_overdue_pin_counts_although_it_is_dated_after_the_seal),
         cmocka_unit_test(many_writes_at_once_do_not_stop_readers),
-        cmocka_unit_test(a_node_pins_its_own_promises_before_the_feature_is_in_force),
         cmocka_unit_test(a_seal_dates_later_writes_and_outlasts_power),
         cmocka_unit_test(a_lower_seal_does_not_lower_the_ceiling),
         cmocka_unit_test(the_seal_of_a_move_outlasts_power),

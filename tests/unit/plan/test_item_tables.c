@@ -103,9 +103,7 @@ static void test_another_stream_outdates_writes(void **state)
 {
     (void)state;
     const struct table *first = ddl(CREATE_STREAMED);
-    assert_false(versions[newest]->marks & SCHEMA_HAS_TAGGED_STREAMS);
     assert_true(table_is_outdated(first, ddl("ALTER TABLE k.t WITH " STREAMED(1))));
-    assert_true(versions[newest]->marks & SCHEMA_HAS_TAGGED_STREAMS);
 }
 
 static void test_a_log_is_kept_by_a_sure_time_and_for_a_day(void **state)

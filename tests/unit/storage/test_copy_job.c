@@ -182,6 +182,18 @@ static void test_compact_given_up(void **state)
 }
 
 /* Of several tables one, read again by a store of its own. */
+/* Ends the copy of a table, whose level is copied, as a shard does. */
+static err_t end_table_copy(struct node *n, struct copy_job *j, struct copy_result *out)
+{
+    struct fail f = {.arena = &n->arena};
+    bool has_more;
+    err_t err = store_copy_settle(n->store, j, &has_more, &f);
+    for (bool done = err != OK || !has_more; !done;)
+        check_ok(copy_job_step(j, 100000, &done, &f), &f, "step");
+    check_ok(store_copy_end(n->store, j, err == OK, out, &f), &f, "end");
+    return err;
+}
+
 static void test_table_copy(void **state)
 {
     (void)state;
@@ -213,7 +225,7 @@ static void test_table_copy(void **state)
     }
     assert_true(steps > 5);
     struct copy_result result;
-    check_ok(store_copy_end(n.store, j, true, &result, &f), &f, "end");
+    assert_int_equal(end_table_copy(&n, j, &result), OK);
     assert_true(result.bytes_after > 2000 * 600 && result.bytes_after < 2000 * 1200);
     assert_null(store_table_copy_begin(n.store, t, (struct table_copy){.directory = to}, &f));
     assert_int_equal(f.err, ERR_ALREADY_EXISTS);
@@ -255,7 +267,7 @@ static void test_table_changes_meanwhile(void **state)
             t = node_find(&n, "t");
         }
         put_many(&n, t, 700, 2);
-        assert_int_equal(store_copy_end(n.store, j, true, NULL, &f), truncates ? ERR_BUSY : OK);
+        assert_int_equal(end_table_copy(&n, j, NULL), truncates ? ERR_BUSY : OK);
         if (truncates) {
             assert_int_equal(file_bytes(&m, "."), 0);
         } else {

@@ -194,7 +194,7 @@ static void test_leaps_find_the_recent_ends_of_series(void **state)
             if (rows < 50)
                 assert_in_range(work_of_search(&w, recent), 1, SERIES * 250);
         }
-        struct recency exact = {.since_us = OLD_US + ROWS * HOUR_US};
+        struct recency exact = {.since_us = OLD_US + (ROWS - 1) * HOUR_US};
         assert_true(work_of_search(&w, exact) > SERIES * 1000);
         end(&w);
     }

@@ -114,8 +114,11 @@ static void copy_table(struct node *n, const char *name, const char *to)
     struct copy_job *j = store_table_copy_begin(n->store, node_find(n, name),
                                                 (struct table_copy){.directory = to}, &f);
     assert_non_null(j);
-    for (bool done = false; !done;)
-        check_ok(copy_job_step(j, 1 << 20, &done, &f), &f, "step");
+    for (bool has_more = true; has_more;) {
+        for (bool done = false; !done;)
+            check_ok(copy_job_step(j, 1 << 20, &done, &f), &f, "step");
+        check_ok(store_copy_settle(n->store, j, &has_more, &f), &f, "settle");
+    }
     check_ok(store_copy_end(n->store, j, true, NULL, &f), &f, "end");
 }
 

@@ -3,13 +3,6 @@
 #include "tests/unit/storage/moving_fixture.h"
 #include "tests/unit/storage/runs_fixture.h"
 
-static struct bench *bench_for_repair(struct run_policy policy)
-{
-    struct bench *b = bench_new(policy);
-    store_allow_file_version(b->node.store, LEVEL_FORMAT_CORRECTIONS);
-    return b;
-}
-
 static void sum_runs(struct bench *b, const struct uuid *session)
 {
     uint64_t ticket = store_sums_ask(b->node.store, table_of(b), NULL, session, false);
@@ -46,7 +39,7 @@ static void assert_sum_of_a_sweep(struct bench *b)
 static void test_sums_need_no_sweep_and_are_computed_once(void **state)
 {
     (void)state;
-    struct bench *b = bench_for_repair(RUNS_ALWAYS);
+    struct bench *b = bench_new(RUNS_ALWAYS);
     put_run(b, 0, KEYS, 2);
     delete_rows(b, 10, 20, 3);
     put_run(b, 15, 30, 4);
@@ -54,7 +47,6 @@ static void test_sums_need_no_sweep_and_are_computed_once(void **state)
     assert_int_equal(runs_of(b).count, 2);
     assert_int_equal(runs_of(b).sweep_written_bytes, 0);
     restart(b);
-    store_allow_file_version(b->node.store, LEVEL_FORMAT_CORRECTIONS);
     uint64_t written = kv_written_bytes(b->node.store->env);
     sum_runs(b, NULL);
     assert_int_equal(kv_written_bytes(b->node.store->env), written);
@@ -62,20 +54,10 @@ static void test_sums_need_no_sweep_and_are_computed_once(void **state)
     bench_free(b);
 }
 
-static void test_a_file_that_must_stay_old_is_swept(void **state)
-{
-    (void)state;
-    struct bench *b = bench_new(RUNS_ALWAYS);
-    put_run(b, 0, KEYS, 2);
-    sum_runs(b, NULL);
-    assert_int_equal(runs_of(b).count, 0);
-    bench_free(b);
-}
-
 static void test_a_small_shard_has_runs_only_for_a_repair(void **state)
 {
     (void)state;
-    struct bench *b = bench_for_repair(RUNS_ALWAYS);
+    struct bench *b = bench_new(RUNS_ALWAYS);
     struct uuid session = {{1}};
     b->node.runs.shard_bytes_min = SIZE_MAX;
     b->node.runs.table_bytes_min = 4 * BLOCK_BYTES;
@@ -108,7 +90,7 @@ static void test_a_session_ignores_later_runs(void **state)
     (void)state;
     struct run_policy policy = RUNS_ALWAYS;
     policy.fan_in = 2;
-    struct bench *b = bench_for_repair(policy);
+    struct bench *b = bench_new(policy);
     struct uuid session = {{1}};
     store_runs_pin(b->node.store, &session);
     put_run(b, 0, 100, 2);
@@ -129,7 +111,7 @@ static void test_a_session_ignores_later_runs(void **state)
 static void test_only_a_large_deletion_is_swept(void **state)
 {
     (void)state;
-    struct bench *b = bench_for_repair(RUNS_ALWAYS);
+    struct bench *b = bench_new(RUNS_ALWAYS);
     uint8_t ck[4];
     for (uint32_t i = 0; i < 40000; i++) {
         store_be32(ck, i);
@@ -174,7 +156,7 @@ static size_t list_recent(struct bench *b, size_t first, size_t last, uint64_t *
 static void test_a_search_skips_the_leaves_without_recent_stamps(void **state)
 {
     (void)state;
-    struct bench *b = bench_for_repair(RUNS_ALWAYS);
+    struct bench *b = bench_new(RUNS_ALWAYS);
     uint64_t work, work_of_one;
     put_run(b, 10, 13, RECENT_US);
     delete_rows(b, 290, 291, RECENT_US);
@@ -182,7 +164,6 @@ static void test_a_search_skips_the_leaves_without_recent_stamps(void **state)
     assert_int_equal(list_recent(b, 0, KEYS - 1, &work), 4);
     node_sweep(&b->node);
     restart(b);
-    store_allow_file_version(b->node.store, LEVEL_FORMAT_CORRECTIONS);
     assert_int_equal(list_recent(b, 0, 280, &work), 3);
     assert_int_equal(list_recent(b, 20, KEYS - 1, &work), 1);
     assert_int_equal(list_recent(b, 20, 20, &work_of_one), 0);
@@ -196,7 +177,7 @@ static void test_a_search_skips_the_leaves_without_recent_stamps(void **state)
 static void test_a_stream_merges_before_it_cuts_off(void **state)
 {
     (void)state;
-    struct bench *b = bench_for_repair(RUNS_ALWAYS), *to = bench_new(RUNS_ALWAYS);
+    struct bench *b = bench_new(RUNS_ALWAYS), *to = bench_new(RUNS_ALWAYS);
     struct buf items = {0};
     size_t pieces = 0;
     empty_range(&to->node, TOKEN_MIN, TOKEN_MAX);
@@ -222,7 +203,7 @@ static void test_a_stream_merges_before_it_cuts_off(void **state)
 static void test_only_the_recent_rows_of_a_stream_go_into_a_run(void **state)
 {
     (void)state;
-    struct bench *b = bench_for_repair(RUNS_ALWAYS), *to = bench_for_repair(RUNS_ALWAYS);
+    struct bench *b = bench_new(RUNS_ALWAYS), *to = bench_new(RUNS_ALWAYS);
     struct buf items = {0};
     uint64_t work;
     put_rows(b, 0, KEYS, 2);
@@ -253,7 +234,7 @@ static void test_only_the_recent_rows_of_a_stream_go_into_a_run(void **state)
 static void test_a_run_keeps_only_the_tombstones_that_may_cover_its_rows(void **state)
 {
     (void)state;
-    struct bench *b = bench_for_repair(RUNS_ALWAYS);
+    struct bench *b = bench_new(RUNS_ALWAYS);
     delete_rows(b, 0, 100, 5);
     node_flush(&b->node);
     node_sweep(&b->node);
@@ -273,7 +254,7 @@ static void test_a_run_keeps_only_the_tombstones_that_may_cover_its_rows(void **
 static void test_runs_tell_when_they_expire(void **state)
 {
     (void)state;
-    struct bench *b = bench_for_repair(RUNS_ALWAYS);
+    struct bench *b = bench_new(RUNS_ALWAYS);
     int64_t expiry_s = 0;
     delete_rows(b, 0, 10, 5);
     node_flush(&b->node);
@@ -290,7 +271,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_sums_need_no_sweep_and_are_computed_once),
-        cmocka_unit_test(test_a_file_that_must_stay_old_is_swept),
         cmocka_unit_test(test_a_small_shard_has_runs_only_for_a_repair),
         cmocka_unit_test(test_a_session_ignores_later_runs),
         cmocka_unit_test(test_only_a_large_deletion_is_swept),

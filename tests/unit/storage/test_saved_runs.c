@@ -46,7 +46,6 @@ static void begin(struct bench *b, struct snapshot *s, const struct snapshot *ea
     s->job =
         store_table_copy_begin(b->node.store, table_of(b),
                                (struct table_copy){.directory = s->directory,
-                                                   .with_runs = true,
                                                    .earlier = earlier ? earlier->directory : NULL},
                                &f);
     assert_non_null(s->job);
@@ -297,9 +296,8 @@ static void test_a_crash_between_the_steps(void **state)
         if (fork() == 0) {
             node_open(&b->node);
             b->node.store->options.clones_tables = true;
-            s.job =
-                store_table_copy_begin(b->node.store, table_of(b),
-                                       (struct table_copy){s.directory, true, first.directory}, &f);
+            s.job = store_table_copy_begin(b->node.store, table_of(b),
+                                           (struct table_copy){s.directory, first.directory}, &f);
             for (int i = 0; i < steps && s.job; i++)
                 if (step(b, &s) != OK)
                     abort();
@@ -387,7 +385,7 @@ static void test_a_damaged_run_fails_a_snapshot(void **state)
         (void)row_at(b, key);
     assert_true(store_has_damaged_runs(b->node.store, table_of(b)));
     assert_null(store_table_copy_begin(b->node.store, table_of(b),
-                                       (struct table_copy){s.directory, true, "/nowhere"}, &f));
+                                       (struct table_copy){s.directory, "/nowhere"}, &f));
     assert_int_equal(f.err, ERR_CORRUPT);
     snapshot_free(&s);
     bench_free(b);
