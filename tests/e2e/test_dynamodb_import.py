@@ -357,8 +357,8 @@ def test_a_killed_import_resumes_and_remembers_its_refusals(move):
 class Stall:
     """A relay to a node. It holds up the first request that has the word, as a stopped node does."""
 
-    def __init__(self, node, word, is_older=False):
-        self.node, self.word, self.is_older = node, word, is_older
+    def __init__(self, node, word):
+        self.node, self.word = node, word
         self.has_held = threading.Event()
         self.listener = socket.create_server(('127.0.0.1', 0))
         threading.Thread(target=self.accept, daemon=True).start()
@@ -375,8 +375,6 @@ class Stall:
                 if ready is client and self.word in data and not self.has_held.is_set():
                     self.held = client, server, data
                     return self.has_held.set()
-                if self.is_older:
-                    data = data.replace(b'HELENUS_IMPORT_ITEM', b'HELENUS_IMPORT_NONE')
                 (server if ready is client else client).sendall(data)
         client.close()
         server.close()
@@ -411,19 +409,14 @@ def test_a_record_that_was_held_up_brings_no_item_back(move, node, ending):
     assert move.items() == []
 
 
-def test_hosts_that_are_down_or_older_are_passed_over(move, node):
+def test_hosts_that_are_down_are_passed_over(move):
     move.create()
     move.amazon.full(items(40), files=8)
-    older = Stall(node, b'first', is_older=True)
-    with older.listener, socket.socket() as down:
+    with socket.socket() as down:
         down.bind(('127.0.0.1', 0))
-        sound = move.hosts
-        move.hosts = ','.join(f'127.0.0.1:{s.getsockname()[1]}' for s in (older.listener, down))
-        assert 'older version' in move.run(status=1)
-        move.hosts += f',{sound}'
+        move.hosts = f'127.0.0.1:{down.getsockname()[1]},{move.hosts}'
         move.run()
-        older.listener.shutdown(socket.SHUT_RDWR)
-    assert move.items() == items(40) and not older.has_held.is_set()
+    assert move.items() == items(40)
 
 
 def test_a_truncation_ends_the_import(move, node):

@@ -148,9 +148,9 @@ static void force_checked(struct admin_request *r)
         for (uint16_t k = 0; k < all.count; k++) {
             const struct member *m = &v->members[all.nodes[k]];
             if (all.nodes[k] != v->self && !is_listed[all.nodes[k]])
-                json_array_append_new(
-                    others, json_pack("{s:o,s:o,s:b}", "address", json_of_ip(m->internode),
-                                      "host_id", json_of_uuid(&m->host_id), "can_report", true));
+                json_array_append_new(others,
+                                      json_pack("{s:o,s:o}", "address", json_of_ip(m->internode),
+                                                "host_id", json_of_uuid(&m->host_id)));
             is_listed[all.nodes[k]] = true;
         }
     }
@@ -160,8 +160,7 @@ static void force_checked(struct admin_request *r)
 /* {"keyspace", "table", "tokens": [number]} → as garbagecollect, of this node. All replicas purge
  * as far as the last repair of each token allows. With "check": true it changes nothing, and
  * answers {"wait_s": how long after a deletion the repair must begin, "needs_repair",
- * "other_replicas": [{"address", "host_id", "can_report": true, which the nodetool of the
- * previous release asks for}]}. */
+ * "other_replicas": [{"address", "host_id"}]}. */
 void route_forcecompact(struct admin_request *r)
 {
     if (!take_partitions(r))

@@ -96,13 +96,13 @@ void route_scrub(struct admin_request *r)
 static void packing_told(struct admin_request *r)
 {
     if (!admin_refuse_failed(r))
-        admin_answer(r, json_pack("{s:b,s:I,s:I}", "has_blocks", true, "bytes",
-                                  admin_sum(r, "bytes"), "bytes_left", admin_sum(r, "bytes_left")));
+        admin_answer(r, json_pack("{s:I,s:I}", "bytes", admin_sum(r, "bytes"), "bytes_left",
+                                  admin_sum(r, "bytes_left")));
 }
 
 /* Arguments: keyspace, tables; anew: all their rows are to be packed again. Answers at once, and is
- * asked again until nothing is left: {"has_blocks": true, which older nodetools need, "bytes": of
- * the tables, "bytes_left": of them, which are not packed as they should be}. */
+ * asked again until nothing is left: {"bytes": of the tables, "bytes_left": of them, which are not
+ * packed as they should be}. */
 void route_upgradesstables(struct admin_request *r)
 {
     if (request_check_tables(r))

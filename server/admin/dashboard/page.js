@@ -511,17 +511,15 @@ function showBackups({ continuous: c }, now) {
 
 // --- Hints
 
-// A node of an earlier version does not report its hints.
 function showHints(members, { nodes, missing, error }) {
   const name = id => members.find(m => m.host_id === id)?.address ?? id;
-  const hints = merged(nodes.flatMap(n => (n.hints ?? []).map(h => ({ ...h, holders: [n.address] }))), h => h.host_id,
+  const hints = merged(nodes.flatMap(n => n.hints.map(h => ({ ...h, holders: [n.address] }))), h => h.host_id,
     (a, b) => ({ count: a.count + b.count, oldest_s: Math.max(a.oldest_s, b.oldest_s), holders: [...a.holders, ...b.holders] }));
-  const unknown = [...missing, ...nodes.filter(n => !n.hints).map(n => ({ address: n.address, error: 'it runs an earlier version' }))];
   const columns = [['target node', h => name(h.host_id)], ['stored on', h => h.holders.length > 2 ? count(h.holders.length, 'node') : h.holders.join(', ')],
     ['hints', h => whole(h.count), 'number'], ['oldest', h => duration(h.oldest_s), 'number']];
   const [first, more] = fold('hints', hints);
-  put('hints', missingNote({ missing: unknown, error }, 'missing-hints'),
-    hints.length ? table(columns, first) : error ? '' : note(`No hints are pending${unknown.length ? ' on the nodes that report' : ''}.`), toolbar(more));
+  put('hints', missingNote({ missing, error }, 'missing-hints'),
+    hints.length ? table(columns, first) : error ? '' : note(`No hints are pending${missing.length ? ' on the nodes that report' : ''}.`), toolbar(more));
 }
 
 // --- Repair

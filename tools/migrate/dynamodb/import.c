@@ -104,7 +104,7 @@ static err_t prepare(struct import *x, struct fail *fail)
     if (o->describe_table)
         TRY(read_described(x, o->describe_table, fail));
     TRY(find_exports(x, &all, fail));
-    TRY(schema_connect_for_import(s, TARGET_OPTION, "DynamoDB's exports", fail));
+    TRY(schema_connect_for_import(s, "HELENUS_IMPORT_ITEM", "DynamoDB's exports", fail));
     TRY(target_find(s, o->table ? given_name(x) : all.at->table_name, t, fail));
     bool exists = t->identity.p != NULL;
     if (!exists && x->described == NULL)

@@ -32,16 +32,6 @@ struct bytes target_head(const struct target *t, bool overwrites, bool allows_ex
     return buf_bytes(&head);
 }
 
-/* An older node would take the request for a piece of an SSTable, and refuse it as invalid. */
-static err_t ask(const struct server *to, struct net_connection *c, struct bytes question,
-                 struct arena *a, struct response *out, struct fail *fail)
-{
-    if (bytes_is_null(connection_supported(net_machine(c), TARGET_OPTION)))
-        return fail_set(fail, ERR_UNAVAILABLE,
-                        "TO has a node of an older version, which does not accept exports");
-    return server_import(to, c, question, a, out, fail);
-}
-
 err_t target_find(struct schema *s, struct bytes name, struct target *out, struct fail *fail)
 {
     struct response answer;
@@ -53,7 +43,7 @@ err_t target_find(struct schema *s, struct bytes name, struct target *out, struc
                         BYTES_FMT(name));
     *out = (struct target){.name = name, .cql_name = item_table_cql_name(name, s->arena)};
     struct bytes question = target_head(out, false, s->options->allow_expiry, s->arena);
-    TRY(ask(s->servers[TO], s->connections[TO], question, s->arena, &answer, fail));
+    TRY(server_import(s->servers[TO], s->connections[TO], question, s->arena, &answer, fail));
     if (answer.metadata.columns_count != COLUMNS || !server_row(&answer, row))
         return OK;
     if (row[0].n < ID_BYTES)
@@ -69,7 +59,7 @@ err_t target_ask_clock(const struct target *t, const struct run *r, struct net_c
     struct response answer;
     struct bytes row[COLUMNS];
     struct bytes question = target_head(&unknown, false, r->options->allow_expiry, fail->arena);
-    TRY(ask(r->servers[TO], c, question, fail->arena, &answer, fail));
+    TRY(server_import(r->servers[TO], c, question, fail->arena, &answer, fail));
     if (answer.metadata.columns_count != COLUMNS || !server_row(&answer, row) || row[2].n != 8)
         return fail_set(fail, ERR_CONFIG, "TO: the table was deleted during the import");
     *ahead_us_out = (int64_t)((uint64_t)value_i64(row[2]) - (uint64_t)(clock_mono_ns() / 1000));

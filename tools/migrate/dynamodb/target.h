@@ -6,9 +6,6 @@
 #include "tools/migrate/run.h"
 #include "tools/migrate/schema.h"
 
-/* SUPPORTED has this if the node accepts records. */
-#define TARGET_OPTION "HELENUS_IMPORT_ITEM"
-
 struct target {
     struct bytes name, cql_name;
     /* Null if there is no such table. It begins with the table's id, and changes when the table is
