@@ -116,7 +116,7 @@ class Cluster:
     def run(self, command, *arguments, check=True, env=None):
         done = subprocess.run([launcher(), command, '--directory', str(self.directory), *arguments],
                               capture_output=True, text=True, env=env,
-                              stdin=subprocess.DEVNULL, timeout=300)
+                              stdin=subprocess.DEVNULL, timeout=self.timeout_s + 240)
         if check and done.returncode:
             raise RuntimeError(f'helenus-cluster {command} {" ".join(arguments)}: status '
                                f'{done.returncode}\n{done.stdout}{done.stderr}')

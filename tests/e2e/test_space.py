@@ -245,8 +245,10 @@ def test_a_join_beside_a_full_member(mount, make_cluster):
 @pytest.mark.long
 @pytest.mark.timeout(900)
 def test_a_member_that_is_down_gives_up_ranges(make_cluster):
-    """After five minutes; and what was deleted meanwhile does not come back with the ranges."""
-    cluster = make_cluster({'dc1': 3}, 'shards=1', 'num_tokens=4', 'hinted_handoff_enabled=false')
+    """To a new node, after five minutes. What was deleted meanwhile does not come back with the
+    ranges. ALTER KEYSPACE would wait for the member without a limit."""
+    cluster = make_cluster({'dc1': 3}, 'shards=1', 'num_tokens=4', 'hinted_handoff_enabled=false',
+                           timeout_s=420)
     session, down = cluster.session(cluster.nodes[0]), cluster.nodes[2]
     session.execute(KEYSPACE % 3)
     session.execute("CREATE TABLE ks.t (k int PRIMARY KEY) WITH tombstone_gc = "
@@ -259,9 +261,8 @@ def test_a_member_that_is_down_gives_up_ranges(make_cluster):
     for k in range(200):
         session.execute(clusters.statement(f'INSERT INTO ks.t (k) VALUES ({k})', 'ALL'))
     cluster.kill(down)
-    session.execute((KEYSPACE % 2).replace('CREATE', 'ALTER'))
-    clusters.eventually(lambda: 'loses ranges while' in cluster.log_text(cluster.nodes[0]), 420,
-                        'a plan without it', pause_s=1)
+    added, = cluster.add('dc1:1')
+    assert f'{down}:7000 loses ranges while it is down' in cluster.log_text(cluster.nodes[0])
     cluster.moved()
     cluster.start(down)
     assert clusters.eventually(keys, 60, 'a read at ALL') == set(range(200))
@@ -271,8 +272,8 @@ def test_a_member_that_is_down_gives_up_ranges(make_cluster):
     for node in cluster.nodes:
         cluster.run('nodetool', node, 'flush')
         cluster.run('nodetool', node, 'garbagecollect')
-    session.execute((KEYSPACE % 3).replace('CREATE', 'ALTER'))
-    clusters.eventually(lambda: cluster.moved(limit_s=120) is None, 120, 'three replicas')
+    cluster.decommission(added)
+    cluster.moved()
     assert keys() == set(range(100, 200))
 
 
