@@ -38,7 +38,7 @@ uint32_t __wrap_deputy_take_promise(struct deputy *d, uint32_t voter, const stru
     return __real_deputy_take_promise(d, voter, r, rows, now);
 }
 
-/* --- The first conditional update of a keyspace has to create its table of rounds ------------- */
+/* --- A keyspace gets no table of rounds ------------------------------------------------------- */
 
 err_t rounds_follow_tables(struct control *c, struct bytes keyspace, struct schema **schema,
                            struct fail *fail);

@@ -305,8 +305,8 @@ void attempts_end_transaction(struct sim *s, struct attempts *x, struct sim_op *
 
 void attempts_invoke(struct sim *s, struct attempts *x, struct sim_op *op)
 {
-    /* Receipts stay on the replicas that wrote them, and older nodes write none. */
-    mix_set forgets = mix_of_kind(KIND_MEMBERS) | MIX(UPGRADE) | MIX(DAMAGE) | MIX(LOST_FILES);
+    /* Receipts stay on the replicas that wrote them. */
+    mix_set forgets = mix_of_kind(KIND_MEMBERS) | MIX(DAMAGE) | MIX(LOST_FILES);
     op->is_invocation = x->has_token = !sim_has(s, forgets) && sim_chance(&s->work, 75);
 }
 
