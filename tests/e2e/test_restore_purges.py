@@ -10,7 +10,7 @@ from sstables import importing, write
 from test_backup import begin_nodetool, load, nodetool, pieces
 from test_backup_time import OFTEN, moment, rows, single, turn_on, wait_until  # noqa: F401
 
-pytestmark = [pytest.mark.timeout(300), pytest.mark.slow]
+pytestmark = pytest.mark.timeout(300)
 ALLOW = '--allow-reappearing-rows'
 CRAWL = 'backup_throughput=1KiB/s'
 
@@ -29,6 +29,7 @@ def purge_by_lower_grace(nodes, session):
     session.execute('ALTER TABLE ks.q WITH gc_grace_seconds = 864000')
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize('purge, cause', [(purge_by_force, 'forcecompact'),
                                           (purge_by_lower_grace, 'was lower')])
 def test_a_copy_from_before_a_purge_is_refused(single, tmp_path, purge, cause):  # noqa: F811
@@ -75,6 +76,7 @@ def test_a_copy_from_before_a_purge_is_refused(single, tmp_path, purge, cause): 
     assert record.search(schemas['after']) and not record.search(schemas['again'])
 
 
+@pytest.mark.slow
 def test_a_purge_during_a_restore_fails_it(single, tmp_path):  # noqa: F811
     cluster, node, session = single(CRAWL)
     load(session, 'ks.q', 4)
@@ -90,7 +92,8 @@ def test_a_purge_during_a_restore_fails_it(single, tmp_path):  # noqa: F811
     assert restore.returncode == 2
 
 
-@pytest.mark.parametrize('cause', ['forcecompact', 'immediate'])
+@pytest.mark.parametrize('cause', [pytest.param('forcecompact', marks=pytest.mark.slow),
+                                   'immediate'])
 def test_a_purge_between_two_attempts_is_refused(single, tmp_path, cause):  # noqa: F811
     cluster, node, session = single(CRAWL)
     load(session, 'ks.q', 4)
@@ -121,6 +124,7 @@ def test_a_purge_between_two_attempts_is_refused(single, tmp_path, cause):  # no
         assert len(rows(cluster.session(node), 'ks.q', 'k')) == count
 
 
+@pytest.mark.slow
 def test_only_the_first_rows_of_a_table_need_no_option(make_cluster, tmp_path):
     """With tombstone_gc immediate, any copy is too old."""
     cluster = make_cluster({'dc1': 2})
@@ -149,6 +153,7 @@ def test_only_the_first_rows_of_a_table_need_no_option(make_cluster, tmp_path):
         assert rows(session, 'ks.q', 'k') == []
 
 
+@pytest.mark.slow
 def test_a_drop_is_undone_on_each_node_without_an_option(make_cluster):
     cluster = make_cluster({'dc1': 2}, 'auto_repair.enabled=false')
     session = cluster.session(cluster.nodes[0])
@@ -161,6 +166,7 @@ def test_a_drop_is_undone_on_each_node_without_an_option(make_cluster):
         assert '1 rows' in nodetool(node, 'restoresnapshot', '-t', tag)
 
 
+@pytest.mark.slow
 def test_masked_values_need_a_masked_column(single, tmp_path):  # noqa: F811
     _, node, session = single('dynamic_data_masking_enabled=true')
     place, files = str(tmp_path / 'backups'), tmp_path / 'files'
@@ -185,6 +191,7 @@ def test_masked_values_need_a_masked_column(single, tmp_path):  # noqa: F811
         nodetool(node, *words)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize('purge', [purge_by_force, purge_by_lower_grace])
 def test_a_late_hint_in_the_log_stays_deleted(make_cluster, tmp_path, purge):
     cluster = make_cluster({'dc1': 2}, OFTEN, 'auto_repair.enabled=false')
@@ -212,6 +219,7 @@ def test_a_late_hint_in_the_log_stays_deleted(make_cluster, tmp_path, purge):
         assert rows(session, copy, 'c') == [(1,), (2,)]
 
 
+@pytest.mark.slow
 def test_a_forced_purge_overlaps_a_base(single, tmp_path):  # noqa: F811
     """The base reads the first partitions before the writes, and the last after the purge."""
     _, node, session = single(CRAWL)
@@ -235,6 +243,7 @@ def test_a_forced_purge_overlaps_a_base(single, tmp_path):  # noqa: F811
     assert rows(session, 'ks.copy', 'k, writetime(v)') == rows(session, 'ks.q', 'k, writetime(v)')
 
 
+@pytest.mark.slow
 def test_rows_that_were_restored_just_before_a_base_warn(single, tmp_path):  # noqa: F811
     _, node, session = single()
     place = str(tmp_path / 'backups')
