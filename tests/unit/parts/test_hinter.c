@@ -1,6 +1,6 @@
 /* Hints delivered and batches replayed by a whole node that believes it has a neighbour; the
  * neighbour is a function of the test. */
-/* Tiers: rest, and long with sanitizers. */
+/* Tiers: quick, and long with sanitizers. */
 #include "cql/base/list.h"
 #include "cql/types/value.h"
 #include "repair/hints.h"
