@@ -3,7 +3,11 @@
  *
  * Until they are in force, control runs only gossip and the metadata log, and publishes no view. It
  * proposes them regardless of holds, because the previous release knows them all. If a node of an
- * even older release is running, this node stops instead, and its directory stays as it was. */
+ * even older release is running, this node stops instead, and its directory stays as it was.
+ *
+ * Such a node may also be hung or cut off, and come back. This version refuses its requests, but
+ * the previous release does not, and stream readers would pass over the writes that it leads. So a
+ * rolling upgrade waits until every member is known to have the features. */
 #include "server/control/control_priv.h"
 
 enum {
@@ -69,32 +73,65 @@ static bool meets_old_node(struct control *c, const struct metadata_state *s)
     return false;
 }
 
-static bool are_all_known(const struct control *c, const struct metadata_state *s)
+/* Returns a member that is not known to have the features of the floor, or NULL. */
+static const struct metadata_member *find_unknown(const struct control *c,
+                                                  const struct metadata_state *s)
 {
     for (uint32_t i = 0; i < s->members_count; i++)
         if (control_features_of(c, &s->members[i].host_id) < FEATURES_FLOOR)
-            return false;
+            return &s->members[i];
+    return NULL;
+}
+
+static bool is_rolling_upgrade(const struct control *c, const struct metadata_state *s)
+{
+    for (uint32_t i = 0; i < s->members_count; i++) {
+        const struct uuid *id = &s->members[i].host_id;
+        if (control_is_up(c, id) &&
+            !bytes_equal(control_version_of(c, id), c->node->product_version))
+            return true;
+    }
+    return false;
+}
+
+static bool may_tell(struct control *c)
+{
+    if (c->now.mono.us < c->floor.tell_due.us)
+        return false;
+    c->floor.tell_due.us = c->now.mono.us + TELL_US;
     return true;
 }
 
-static void tell_failure(struct control *c)
+static bool awaits_member(struct control *c, const struct metadata_state *s)
 {
-    if (c->asked.err == OK || c->now.mono.us < c->floor.tell_due.us)
-        return;
-    c->floor.tell_due.us = c->now.mono.us + TELL_US;
-    control_log(c, EVENT_CLUSTER, EVENT_WARN,
-                "this node waits to finish its upgrade (%.*s). Start more nodes, or run nodetool "
-                "metadata recover if they are lost",
-                BYTES_FMT(buf_bytes(&c->asked.text)));
+    const struct metadata_member *unknown = find_unknown(c, s);
+    if (unknown == NULL || c->now.mono.us < c->started.us + UNHEARD_US)
+        return unknown != NULL;
+    if (!is_rolling_upgrade(c, s))
+        return false;
+    struct member last = {.host_id = unknown->host_id,
+                          .internode = gossip_address(c->gossip, &unknown->host_id)};
+    peers_note(c, &last);
+    char address[ADDRESS_TEXT_MAX];
+    address_format(last.internode, address);
+    if (may_tell(c))
+        control_log(c, EVENT_CLUSTER, EVENT_WARN,
+                    "this node waits to finish its upgrade, because %s is down and may still run a "
+                    "release before %s. Start that node with %s, or remove it",
+                    address, features_release(FEATURES_FLOOR), features_release(FEATURES_FLOOR));
+    return true;
 }
 
 static void propose(struct control *c, const struct metadata_state *s)
 {
     if (c->asked.count < c->floor.asked_count || c->now.mono.us < c->floor.due.us ||
-        metadata_self(c->metadata) == MEMBER_NONE || !identity_is_settled(c) ||
-        (c->now.mono.us < c->started.us + UNHEARD_US && !are_all_known(c, s)))
+        metadata_self(c->metadata) == MEMBER_NONE || !identity_is_settled(c) || awaits_member(c, s))
         return;
-    tell_failure(c);
+    if (c->asked.err != OK && may_tell(c))
+        control_log(c, EVENT_CLUSTER, EVENT_WARN,
+                    "this node waits to finish its upgrade (%.*s). Start more nodes, or run "
+                    "nodetool metadata recover if they are lost",
+                    BYTES_FMT(buf_bytes(&c->asked.text)));
     c->floor.due.us = c->now.mono.us + RETRY_US;
     c->floor.asked_count = c->asked.count + 1;
     metadata_propose_asked(c->metadata, c->now, METADATA_FEATURES,

@@ -556,7 +556,7 @@ static void look_who_dialled(const struct lane *l, struct peer *p)
     if (l->view && (m == NULL || !uuid_equal(&m->host_id, &id)))
         m = view_member_by_id(l->view, &id);
     p->dialler = m ? m->number : MEMBER_NONE;
-    p->is_stranger = l->view && view_self(l->view) && (m == NULL || m->is_dead);
+    p->is_stranger = l->view && view_self(l->view) && (m == NULL || m->is_dead || m->is_too_old);
 }
 
 static void note_dialled(struct lane *l, struct peer *p, enum dial_outcome outcome)

@@ -25,7 +25,8 @@ struct peer {
     /* Of an accepted link that is shared, since the peer was last down: gossip has come on it, and
      * this node has sent on it instead of dialling. */
     bool has_gossiped, is_used;
-    /* Who dialled is no member, or is declared dead: only questions of membership are answered. */
+    /* Who dialled is no member, is declared dead, or runs a program that is too old: only questions
+     * of membership are answered. */
     bool is_stranger;
     member_number dialler; /* who has dialled, as it was found last */
     /* See lane_retire(). A dialled one is not in lane.by_address any more. */

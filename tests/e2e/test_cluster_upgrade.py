@@ -297,6 +297,30 @@ def test_a_new_node_joins_a_cluster_that_holds_its_formats(make_cluster, earlier
     assert all_answers(cluster, [added]) == expected
 
 
+def test_a_hold_does_not_end_while_an_older_member_is_hung(make_cluster, earlier, tmp_path_factory):
+    cluster = make_cluster({'dc1': 3}, 'num_tokens=8', 'hold_new_formats=true',
+                           program=program_of(OLDER[-1], tmp_path_factory))
+    first, second, third = cluster.nodes
+    before = format_of(cluster, first)
+    cluster.pause(third)
+    cluster.stop(first, second)
+    cluster.use(earlier)
+    previous = cluster.launch(second)  # it knows nothing of the third node's program
+    cluster.use(helenus.binary())
+    upgraded = cluster.launch(first)
+    try:
+        clusters.eventually(lambda: f'because {third}:7000 is down' in cluster.log_text(first), 30)
+        assert {format_of(cluster, n) for n in cluster.nodes} == {before}
+        cluster.kill(third)
+        cluster.use(earlier)
+        cluster.start(third)
+        clusters.eventually(lambda: {format_of(cluster, n) for n in cluster.nodes}
+                            == {PREVIOUS_FORMAT}, 30)
+    finally:
+        clusters.terminate(upgraded)
+        clusters.terminate(previous)
+
+
 @upgrades_from(*OLDER)
 def test_an_older_cluster_is_upgraded_only_with_all_nodes_stopped(make_cluster, earlier, request):
     cluster = make_cluster({'dc1': 3}, 'num_tokens=8', program=earlier)

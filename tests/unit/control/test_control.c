@@ -749,6 +749,26 @@ static void test_a_node_below_the_floor_stops_if_an_older_one_runs(void **state)
     end(c);
 }
 
+/* The third member is hung, and may run a release that is too old. */
+static void test_a_rolling_upgrade_waits_for_an_unknown_member(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 3);
+    announce_features(c, 2, FEATURES_FLOOR - 1);
+    UNTIL(c, seen(c, 0, 2)->is_too_old, 2);
+    c->nodes[2].silent = true;
+    gossip_announce(c->nodes[1].control->gossip, GOSSIP_VERSION, bytes_str("the previous one"));
+    UNTIL(c, !seen(c, 0, 2)->is_too_old && !seen(c, 1, 2)->is_too_old, 30);
+    struct control *first = c->nodes[0].control;
+    ((struct metadata_state *)metadata_current(first->metadata))->features = FEATURES_FLOOR - 1;
+    UNTIL(c, first->floor.tell_due.us > 0, 10);
+    assert_int_equal(first->floor.asked_count, 0);
+    gossip_announce(c->nodes[1].control->gossip, GOSSIP_VERSION, first->node->product_version);
+    UNTIL(c, first->floor.asked_count > 0, 10);
+    end(c);
+}
+
 static void test_a_new_node_does_not_join_an_older_cluster(void **state)
 {
     (void)state;
@@ -1665,6 +1685,7 @@ int main(void)
         cmocka_unit_test(test_a_silent_node_is_down_in_ten_seconds),
         cmocka_unit_test(test_a_member_that_is_too_old_counts_as_down),
         cmocka_unit_test(test_a_node_below_the_floor_stops_if_an_older_one_runs),
+        cmocka_unit_test(test_a_rolling_upgrade_waits_for_an_unknown_member),
         cmocka_unit_test(test_a_new_node_does_not_join_an_older_cluster),
         cmocka_unit_test(test_a_node_joins_where_there_is_data),
         cmocka_unit_test(test_two_leave_at_once),

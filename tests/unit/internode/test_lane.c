@@ -939,7 +939,7 @@ static void test_each_peer_that_is_ahead_is_told(void **state)
     world_end(&w);
 }
 
-/* Who is no member of the cluster, or is declared dead, gets no data and changes none. */
+/* Who is no member of the cluster, is declared dead or is too old gets no data and changes none. */
 static void test_stranger(void **state)
 {
     (void)state;
@@ -947,7 +947,9 @@ static void test_stranger(void **state)
     struct ask a, r, m;
     world_init(&w, 11, 2, NULL);
     world_set_views(&w, 5, 3, ALL);
-    for (int i = 0; i < 2; i++) {
+    for (int i = 0; i < 4; i++) {
+        w.too_old = i == 1;
+        world_set_view(&w, 1, 5, i == 3 ? 2 : 3, ALL); /* at last of itself alone */
         ask_write(&w, &a, 1, 1, 10, SECOND);
         ask_read(&w, &r, 1, VERB_SCAN, 2, false, SECOND);
         ask_metadata(&w, &m, 1, "let me in", SECOND);
@@ -955,13 +957,12 @@ static void test_stranger(void **state)
         world_send(&w, 0, &r);
         world_send(&w, 0, &m);
         world_run(&w, 3000);
-        assert_int_equal(a.head.err, i ? ERR_STALE_EPOCH : OK);
-        assert_int_equal(r.head.err, i ? ERR_STALE_EPOCH : OK);
+        assert_int_equal(a.head.err, i % 2 ? ERR_STALE_EPOCH : OK);
+        assert_int_equal(r.head.err, i % 2 ? ERR_STALE_EPOCH : OK);
         assert_int_equal(m.head.err, OK);
         ask_free(&a);
         ask_free(&r);
         ask_free(&m);
-        world_set_view(&w, 1, 5, 2, ALL); /* of itself alone */
     }
     world_end(&w);
 }

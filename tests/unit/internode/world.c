@@ -77,6 +77,7 @@ void world_set_view(struct world *w, int node, uint64_t epoch, uint32_t members,
                                      .rack = bytes_str("r1"),
                                      .internode = world_address(i),
                                      .native = world_address(i),
+                                     .is_too_old = w->too_old >> i & 1,
                                      .up = i == node || (up >> i & 1)};
         tokens[count].value = i * 1000;
         of[count] = &tokens[count];

@@ -61,6 +61,7 @@ struct world {
     struct now now;
     struct topology topology;
     struct schema *schema;
+    uint32_t too_old; /* a bit for each node that later views show so */
     uint64_t epoch;
     bool is_over; /* shards mark reads, and refuse those that may be */
     uint64_t bytes_passed, frames_broken, flips;
