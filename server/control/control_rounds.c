@@ -62,15 +62,18 @@ bool rounds_are_awaited(const struct control *c)
 err_t rounds_reserve_missing(struct control *c, struct schema *base, struct schema **out,
                              struct fail *fail)
 {
-    struct schema *next = schema_ref(base);
     const struct keyspace *ks;
     err_t err = OK;
+    *out = NULL;
     for (size_t i = 0, n = 0; err == OK && n < ENTRY_TABLES_MAX && (ks = next_lacking(base, &i));
-         n++)
-        err = add_table(c, ks->name, &next, fail);
-    if (err == OK && next != base)
-        err = change_check_tables_count(c, next, fail);
-    *out = err == OK && next != base ? schema_ref(next) : NULL;
-    schema_unref(next);
-    return err;
+         n++) {
+        struct schema *next = schema_ref(*out ? *out : base);
+        if ((err = add_table(c, ks->name, &next, fail)) == OK)
+            err = change_check_tables_count(c, next, fail);
+        struct schema *unused = err == OK ? *out : next;
+        *out = err == OK ? next : *out;
+        if (unused)
+            schema_unref(unused);
+    }
+    return *out ? OK : err; /* near the limit of tables, as many as fit */
 }
