@@ -7,6 +7,7 @@ a build or of ctest counts only if it has failed. The last line is "N passed, N 
 import argparse
 import pathlib
 import re
+import signal
 import sys
 from collections import Counter
 
@@ -14,12 +15,20 @@ SUITES = ('e2e', 'golden')
 STEPS = ('build', 'ctest')
 UNSTEADY_MAX = 5  # more tests of one log do not fail by accident
 PROGRESS = re.compile(r'\] PASSED |^CPU |^tests/\S+::')
-SANITIZER_REPORT = re.compile(r'(ERROR|WARNING): (Address|Leak|Thread)Sanitizer|runtime error:')
+# A sanitizer's report, a signal that cmocka has caught, or a node that has died.
+FAULT = re.compile(r'(ERROR|WARNING): (Address|Leak|Thread)Sanitizer|runtime error:'
+                   r'|Test failed with exception|helenusd died with status')
+
+
+def status_of(text: str) -> int:
+    """The exit status. A test that has left none was killed."""
+    last = re.search(r'\nexit status (\d+) after .*\n\Z', text)
+    return int(last[1]) if last else 128 + signal.SIGKILL
 
 
 def counts_of(name: str, text: str) -> Counter[str]:
     counts: Counter[str] = Counter()
-    is_good = bool(re.search(r'\nexit status 0 after .*\n\Z', text))
+    is_good = status_of(text) == 0
     if name.startswith(SUITES):
         lines = re.findall(r'^(?:=+ )?\d+ (?:passed|failed|error).*', text, re.M)
         for n, word in re.findall(r'(\d+) (passed|failed|error)', lines[-1] if lines else ''):
@@ -48,8 +57,9 @@ def judge(log: pathlib.Path, notes: list[str]) -> Counter[str]:
             unsteady = [log.stem]
         counts['unsteady'] = len(unsteady)
         notes += [f'unsteady, passed only at the second try: {name}' for name in unsteady]
-        # A fault that a sanitizer sees only now and then is still a fault.
-        is_no_accident = len(unsteady) > UNSTEADY_MAX or SANITIZER_REPORT.search(first)
+        # A crash or a hang that occurs only now and then is still a fault.
+        is_no_accident = (len(unsteady) > UNSTEADY_MAX or status_of(first) > 128
+                          or FAULT.search(first))
         if is_no_accident and not counts['failed']:
             counts, log, text = counts_of(log.name, first), first_log, first
         else:

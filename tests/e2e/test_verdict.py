@@ -104,6 +104,12 @@ def test_the_second_try_of_a_program_is_named(run):
         '1 passed, 0 failed, 0 skipped, 1 unsteady'])
 
 
+@pytest.mark.parametrize('name', ['it', 'e2e'])
+def test_a_crash_fails_in_spite_of_a_second_try(run, name):
+    status, lines = run(**{name: sh('[ -e tried ] || { touch tried; kill -SEGV $$; }')})
+    assert (status, lines[-1]) == (1, '0 passed, 1 failed, 0 skipped')
+
+
 @pytest.mark.slow
 def test_what_fails_twice_has_failed(run):
     status, lines = run(e2e=pytest_of('test_some.py'))
