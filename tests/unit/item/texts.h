@@ -34,8 +34,8 @@ static inline int teardown(void **state)
 static inline char *replaced(struct bytes text, char from, char to)
 {
     char *copy = arena_cstr(&arena, text);
-    for (char *c = copy; (c = strchr(c, from));)
-        *c = to;
+    for (char *c = copy; *c; c++)
+        *c = *c == from ? to : *c;
     return copy;
 }
 
