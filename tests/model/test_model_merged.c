@@ -4,6 +4,7 @@
  * transactions. None of that may change its sums, entries, rows or streams. With even seeds they
  * must also equal those of a twin that has no runs. Odd seeds purge or drop a column instead. The
  * linker wraps some functions to plant bugs. */
+/* Tiers: quick, and long with sanitizers. */
 #include "tests/model/random_rows.h"
 #include "tests/unit/storage/moving_fixture.h"
 

@@ -4,6 +4,7 @@
  * large rows and long keys. One has pieces without times, one skips dead pieces when it reads, and
  * one is purged by early passes. The grace period changes on the way. Half of the seeds have runs.
  * The linker wraps two functions: one to plant bugs, and one to start an early pass. */
+/* Tiers: quick, and rest with sanitizers. */
 #include "tests/unit/storage/fixture.h"
 
 #include "cql/data/digest.h"

@@ -3,6 +3,7 @@
  * Two partitions are queues, whose rows are deleted in every way or expire. Meanwhile writes and
  * streams go into their past, jobs run, the table changes, and the clock steps back. Half of the
  * seeds have runs. The linker wraps three functions, to plant bugs. */
+/* Tiers: quick, and long with sanitizers. */
 #include "tests/unit/storage/fixture.h"
 
 #include "storage/horizon.h"

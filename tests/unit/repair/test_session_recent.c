@@ -1,5 +1,6 @@
 /* Sessions that compare recent writes first: what they save, and that no hint makes them wrong. The
  * sessions of test_session.c get random hints as well. */
+/* Tiers: quick, and rest with sanitizers. */
 #include "tests/unit/repair/repair_cluster.h"
 
 #include <setjmp.h>

@@ -1,4 +1,5 @@
 /* Asking ahead changes no answer, and a read of one row does its work once. */
+/* Tiers: quick, and rest with sanitizers. */
 #include "tests/unit/storage/fixture.h"
 
 #include "storage/ahead.h"

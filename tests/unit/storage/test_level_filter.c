@@ -1,4 +1,5 @@
 /* The Bloom filter of the level. The model tests use it too, wherever they have runs. */
+/* Tiers: quick, and rest with sanitizers. */
 #include "tests/unit/storage/index_fixture.h"
 
 #include "storage/level/level_filter.h"

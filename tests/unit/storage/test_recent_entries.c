@@ -1,5 +1,6 @@
 /* Lists of recent entries. A store whose pieces record their newest stamp must give what
  * one without such heads gives, and must do less work for it. */
+/* Tiers: quick, and rest with sanitizers. */
 #include "tests/unit/storage/fixture.h"
 
 #define OLD_US  INT64_C(1600000000000000)

@@ -1,5 +1,6 @@
 /* Snapshots of tables with runs: the level and the runs are of one commit, whatever happens between
  * the steps, and an unchanged level is linked. */
+/* Tiers: quick, and rest with sanitizers. */
 #include "tests/unit/storage/moving_fixture.h"
 #include "tests/unit/storage/runs_fixture.h"
 

@@ -1,5 +1,6 @@
 /* What reads and early passes save by skipping pieces, and where they must not skip.
  * tests/model/test_model_skip.c checks their results under random histories. */
+/* Tiers: quick, and rest with sanitizers. */
 #include "tests/unit/storage/fixture.h"
 
 #include "storage/blocks/times.h"

@@ -1,4 +1,5 @@
 /* Streams from one store to another: whole pieces, and the mutations for all else. */
+/* Tiers: quick, and rest with sanitizers. */
 #include "tests/unit/storage/index_fixture.h"
 #include "tests/unit/storage/moving_fixture.h"
 

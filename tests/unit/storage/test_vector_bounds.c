@@ -1,5 +1,6 @@
 /* An exact search relies on its bounds: no row may be more similar than its candidate says, and no
  * other row more similar than the last candidate. Bounds are statistical, so a few may fail. */
+/* Tiers: quick, and rest with sanitizers. */
 #include "tests/unit/storage/vector_fixture.h"
 
 enum { ROWS = 160, QUERIES = 8, PAIRS_PER_MISS = 10000 };

@@ -1,5 +1,6 @@
 /* An approximate vector index on a node that takes single steps: its recall, what its searches
  * cost, and when it is tuned and built again. Each topic's rows are in a partition of their own. */
+/* Tiers: quick, and long with sanitizers. */
 #include "tests/unit/storage/vector_node.h"
 
 #include "cql/base/order.h"
