@@ -48,6 +48,7 @@ def is_in_view(page, selector):
                                selector)
 
 
+@pytest.mark.long
 def test_an_outage(make_cluster, page, tmp_path):
     cluster, session = start(make_cluster, page, 3)
     node, holder, third = cluster.nodes
@@ -305,6 +306,7 @@ def test_the_repair_of_all_nodes(make_cluster, page):
 
 
 @pytest.mark.parametrize('coordinator', [0, 1])
+@pytest.mark.long
 def test_the_progress_of_a_repair(make_cluster, page, coordinator):
     """The node that has the rows compares them. The one that has none copies them in bulk."""
     cluster, session = start(make_cluster, page, 2, *NO_CATCHING_UP, 'shards=2')

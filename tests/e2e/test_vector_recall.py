@@ -83,6 +83,7 @@ def test_searches_unlike_the_calibrated_ones(tenants):
                           False) >= 0.85
 
 
+@pytest.mark.long
 def test_a_new_model_rebuilds_the_index(tenants):
     clusters.eventually(lambda: len(files(tenants.node, '*.codebook')) == 1, 30, 'one generation')
     before = files(tenants.node, '*.codebook')

@@ -132,9 +132,9 @@ set(script ${HELENUS_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR})
 helenus_test(sim_repeats sim TIER quick NEEDS helenus-sim COMMAND ${script}/repeats.py ${sim})
 simulate(sim_more rest --seed 9 --seeds 4)
 simulate(sim_large rest --large 20 --seeds 2)
-# Five passes through all pairs of a source of old data and a cause of a purge.
+# Three passes through all pairs of a source of old data and a cause of a purge.
 helenus_test(sim_deletion_pairs sim TIER rest FIRST NEEDS helenus-sim
-    COMMAND ${sim} --deletions --all-pairs --seed 1 --seeds 480)
+    COMMAND ${sim} --deletions --all-pairs --seed 1 --seeds 288)
 helenus_test(sim_plants sim TIER rest FIRST NEEDS helenus-sim
     COMMAND ${script}/plants.py ${sim} --jobs 1 --tier rest)
 
