@@ -151,6 +151,7 @@ step_container()
     name=$("${buildah[@]}" from --pull-never localhost/helenus)
     offline "${buildah[@]}" run --isolation chroot "$name" -- sh -exc "
         HELENUS_ALLOW_OPEN_ACCESS=true docker-entrypoint.sh &
+        trap 'kill \$!' EXIT
         $query"
 }
 
