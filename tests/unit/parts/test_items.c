@@ -68,7 +68,7 @@ static void release_log(void)
     world_pump(&w);
 }
 
-static int stop(void **state)
+static int tear_down(void **state)
 {
     (void)state;
     release_log();
@@ -187,7 +187,7 @@ static void test_a_drop_waits_for_the_writes_under_way(void **state)
     assert_null(table());
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start, tear_down)
 
 int main(void)
 {

@@ -41,7 +41,7 @@ static int start(void **state)
     return 0;
 }
 
-static int stop(void **state)
+static int tear_down(void **state)
 {
     (void)state;
     client_close(&c);
@@ -129,7 +129,7 @@ static void a_write_that_is_soon_too_old_waits_for_a_majority(void **state)
     assert_true(is_written("brief", 0));
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start, tear_down)
 
 int main(void)
 {

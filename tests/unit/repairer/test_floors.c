@@ -78,7 +78,7 @@ static int start(void **state)
     return 0;
 }
 
-static int stop(void **state)
+static int tear_down(void **state)
 {
     (void)state;
     repair_world_stop(&r);
@@ -439,7 +439,7 @@ static void a_proposal_from_before_an_old_purge_is_not_written(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(a_decision_is_written_everywhere_before_it_goes),
         TEST(an_open_proposal_is_finished_with_all_replicas),
