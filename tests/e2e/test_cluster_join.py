@@ -39,6 +39,11 @@ class Load(threading.Thread):
                 self.errors.append(f'{k}: {e!r}')
             self.next += 1
 
+    def start(self):
+        """Returns when the load is under way."""
+        super().start()
+        clusters.eventually(lambda: self.next > self.first + 10, 60, 'the first writes')
+
     def stop(self):
         self.stopping.set()
         self.join()
