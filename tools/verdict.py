@@ -17,7 +17,7 @@ UNSTEADY_MAX = 5  # more tests of one log do not fail by accident
 PROGRESS = re.compile(r'\] PASSED |^CPU |^tests/\S+::|^\[\d+/\d+\] ')
 # A sanitizer's report, a signal that cmocka has caught, or a node that has died.
 FAULT = re.compile(r'(ERROR|WARNING): (Address|Leak|Thread)Sanitizer|runtime error:'
-                   r'|Test failed with exception|helenusd died with status')
+                   r'|Test failed with exception|helenusd died')
 
 
 def status_of(text: str) -> int:

@@ -197,7 +197,7 @@ class Cluster:
     def problems(self):
         for node in self.nodes:
             if node not in self.expected_dead and not self.alive(node):
-                return f'{node} died:\n{self.log_text(node)[-3000:]}'
+                return f'helenusd died on {node}:\n{self.log_text(node)[-3000:]}'
         return None
 
     def remove(self):

@@ -172,8 +172,8 @@ def make_machines(tmp_path):
     failed = [m for m in made for p in m.processes.values() if p.poll() is not None]
     for m in made:
         m.close()
-    assert not failed, 'a node died:\n' + '\n'.join(p.read_text()[-2000:]
-                                                    for p in pathlib.Path(tmp_path).glob('*.log'))
+    assert not failed, 'helenusd died:\n' + '\n'.join(
+        p.read_text()[-2000:] for p in pathlib.Path(tmp_path).glob('*.log'))
 
 
 _numbers = itertools.count(1)

@@ -4,9 +4,11 @@ import os
 import re
 import subprocess
 import sys
+import types
 
 import pytest
 
+import clusters
 import helenus
 
 TESTS = '''
@@ -107,6 +109,14 @@ def test_the_second_try_of_a_program_is_named(run):
 @pytest.mark.parametrize('name', ['it', 'e2e'])
 def test_a_crash_fails_in_spite_of_a_second_try(run, name):
     status, lines = run(**{name: sh('[ -e tried ] || { touch tried; kill -SEGV $$; }')})
+    assert (status, lines[-1]) == (1, '0 passed, 1 failed, 0 skipped')
+
+
+def test_a_death_in_a_cluster_fails_in_spite_of_a_second_try(run, tmp_path):
+    cluster = types.SimpleNamespace(nodes=['a'], expected_dead=(), alive=lambda _: False,
+                                    log_text=lambda _: '')
+    (tmp_path / 'said').write_text(clusters.Cluster.problems(cluster))
+    status, lines = run(it=sh('[ -e tried ] || { touch tried; cat said; false; }'))
     assert (status, lines[-1]) == (1, '0 passed, 1 failed, 0 skipped')
 
 
