@@ -8,6 +8,8 @@
 #include <openssl/rand.h>
 #include <openssl/x509.h>
 
+#define NOT_BEFORE "20000101000000Z"
+
 static bool set_name(X509 *x)
 {
     X509_NAME *name = X509_NAME_new();
@@ -28,7 +30,7 @@ static bool set_serial(X509 *x)
 static bool make_certificate(X509 *x, EVP_PKEY *key)
 {
     return X509_set_version(x, X509_VERSION_3) == 1 && set_serial(x) && set_name(x) &&
-           ASN1_TIME_set_string_X509(X509_getm_notBefore(x), "20000101000000Z") == 1 &&
+           ASN1_TIME_set_string_X509(X509_getm_notBefore(x), NOT_BEFORE) == 1 &&
            ASN1_TIME_set_string_X509(X509_getm_notAfter(x), "99991231235959Z") == 1 &&
            X509_set_pubkey(x, key) == 1 && X509_sign(x, key, NULL) > 0;
 }
@@ -51,4 +53,13 @@ err_t node_key_draw(struct buf *out)
     EVP_PKEY_free(key);
     ERR_clear_error();
     return ok ? OK : ERR_SERVER;
+}
+
+bool node_key_was_drawn(const X509 *certificate)
+{
+    ASN1_TIME *mark = ASN1_TIME_new();
+    ensure(mark && ASN1_TIME_set_string_X509(mark, NOT_BEFORE) == 1);
+    bool is_same = ASN1_TIME_compare(X509_get0_notBefore(certificate), mark) == 0;
+    ASN1_TIME_free(mark);
+    return is_same;
 }

@@ -11,6 +11,7 @@
  *                     (rolled_back.h)
  *   DIR/alive         when the node was last alive (alive.h)
  *   DIR/internode.key   by which nodes know each other (internode_keys.h)
+ *   DIR/create-cluster  lets the first seed create a cluster; removed once it serves
  *   DIR/cql.sock      for who owns the node (owner_socket.h)
  *   DIR/commitlog/    segments (storage/FORMAT.md)
  *   DIR/reserve/      blocks for a full disk (storage/reserve.h)

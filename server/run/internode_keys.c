@@ -337,6 +337,12 @@ SSL_CTX *internode_keys_context(const struct internode_keys *k)
     return m ? m->context : NULL;
 }
 
+bool internode_keys_were_drawn(const struct internode_keys *k)
+{
+    SSL_CTX *context = internode_keys_context(k);
+    return context && node_key_was_drawn(SSL_CTX_get0_certificate(context));
+}
+
 uint32_t internode_keys_mark(const struct internode_keys *k)
 {
     SSL_CTX *context = internode_keys_context(k);

@@ -53,6 +53,8 @@ void internode_keys_set_trust(struct internode_keys *k, enum internode_trust tru
 struct ssl_ctx_st *internode_keys_context(const struct internode_keys *k);
 /* Returns a digest of the certificate that this node shows; 0 while there is no key. */
 uint32_t internode_keys_mark(const struct internode_keys *k);
+/* True if a node has generated the key that this one shows. */
+bool internode_keys_were_drawn(const struct internode_keys *k);
 /* True if the certificate is one of the file. */
 bool internode_keys_know(const struct internode_keys *k, const struct x509_st *peer);
 

@@ -43,6 +43,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <helenus_build.h>
 #include <malloc.h>
 #include <signal.h>
@@ -197,6 +198,20 @@ static bool is_first_seed(const struct config *c)
     return c->control.seeds_count && address_equal(c->control.seeds[0], c->internode_address);
 }
 
+/* While this file exists, the first seed may create a cluster whatever its key and create_cluster
+ * say. An operator makes it, or the node that generates a key, in case that start fails. */
+static const char *founding_file(struct server *s)
+{
+    return arena_cstr(&s->arena, arena_printf(&s->arena, "%s/create-cluster", s->directory));
+}
+
+/* A generated key shows that a cluster was created before this directory was emptied. */
+static bool may_not_found(struct server *s)
+{
+    return access(founding_file(s), F_OK) != 0 &&
+           (s->config->control.never_founds || internode_keys_were_drawn(s->keys));
+}
+
 /* Returns the path of the key if there is no such file yet, else NULL. */
 static const char *begin_keys(struct server *s)
 {
@@ -210,6 +225,8 @@ static const char *begin_keys(struct server *s)
     if (o->path == NULL)
         o->path = arena_cstr(&s->arena, arena_printf(&s->arena, "%s/internode.key", s->directory));
     bool is_absent = access(o->path, F_OK) != 0 && errno == ENOENT;
+    if (is_absent && o->founds) /* if it fails, so does writing the key */
+        close(open(founding_file(s), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
     s->keys = internode_keys_begin(o);
     return is_absent ? o->path : NULL;
 }
@@ -751,6 +768,7 @@ static err_t open_state(struct server *s, struct directory *d, struct store **st
     struct control_options control = s->config->control;
     control.trust = internode_keys_trust(s->keys);
     control.key_mark = internode_keys_mark(s->keys);
+    control.never_founds = may_not_found(s);
     struct admin_process process;
     admin_http_process(s->config->directory, &process);
     control.free_bytes = process.disk_free_bytes;
@@ -768,6 +786,13 @@ static err_t open_state(struct server *s, struct directory *d, struct store **st
     if (control.clones)
         TRY(node_state_prepare_clone(m->state, s->node.cluster_name, stores, d->shards, fail));
     TRY(boot_control(&s->machines, &control, thread_clocks(), fail));
+    if (view_self(control_view(m->control)) == NULL && is_first_seed(s->config) &&
+        control.never_founds && control_may_found(&s->config->control))
+        log_warn("control",
+                 "this node does not create a cluster, because its internode key was generated "
+                 "for an earlier one. To create one, delete that key or create the file %s, and "
+                 "restart the node",
+                 founding_file(s));
     if (new_key)
         TRY(check_new_key(s, new_key, fail));
     return check_alive(s, fail);
@@ -801,6 +826,7 @@ void server_open(struct server *s)
            c->rpc_address, c->native_transport_port, c->directory, s->node.topology.shards,
            s->machines.loops_count);
     fflush(stdout);
+    (void)unlink(founding_file(s));
     notify_ready();
 }
 

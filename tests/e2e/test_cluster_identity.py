@@ -198,15 +198,17 @@ def test_the_only_seed_has_lost_its_disk(make_cluster):
     data = cluster.directory / seed / 'data'
     key = (data / 'internode.key').read_bytes()
 
-    def start_empty(*options):
+    def start_empty(*options, may_create=False):
         shutil.rmtree(data)
         data.mkdir()
+        if may_create:
+            (data / 'create-cluster').touch()
         (data / 'internode.key').touch(0o600)
         (data / 'internode.key').write_bytes(key)
         return run_by_hand(cluster, seed, '--seeds', seed, *options)
 
     cluster.kill(seed)
-    process = start_empty()
+    process = start_empty(may_create=True)
     try:
         item = clusters.eventually(lambda: health(cluster, seed)['other_cluster'], 60)
         assert item['status'] == 'error' and 'replace_address_first_boot' in item['action']
@@ -235,6 +237,8 @@ def test_a_newcomer_does_not_stop_a_single_node(make_cluster, tmp_path):
     fill(cluster)
     cluster.stop(real)
     new = f'{cluster.base}.200.1'
+    (tmp_path / 'new').mkdir()
+    (tmp_path / 'new/create-cluster').touch()
     process = run_by_hand(cluster, real, '--directory', tmp_path / 'new', '--listen-address', new,
                           '--rpc-address', new, '--seeds', f'{new},{real}', '--internode-key-file',
                           cluster.directory / real / 'data' / 'internode.key')

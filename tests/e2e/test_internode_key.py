@@ -196,3 +196,18 @@ def test_a_damaged_key_is_refused(make_node):
     path.write_bytes(text)
     with pytest.raises(RuntimeError, match='no damaged certificate'):
         node.start()
+
+
+def test_an_emptied_first_seed_creates_no_second_cluster(make_node):
+    node = make_node().start()
+    node.terminate()
+    for entry in node.directory.iterdir():
+        if entry.name != 'internode.key':
+            shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
+    for starts in 1, 2:  # the second start finds the files of the first
+        node.start(wait=False)
+        clusters.eventually(lambda n=starts: node.log_text().count('does not create') == n)
+        node.kill()
+    (node.directory / 'create-cluster').touch()
+    node.start()
+    clusters.eventually(lambda: not (node.directory / 'create-cluster').exists())

@@ -355,6 +355,7 @@ def test_who_copies_its_playbook(site, packages, tmp_path):  # noqa: F811
         return [int(n) for n in re.findall(r'changed=(\d+)', done.stdout)]
     assert all(changes())
     use(site)
+    command = command.replace('-e create=yes', '')
     with open(here / 'db2/helenus.yaml', 'a') as file:
         file.write('log_level: debug\n')
     assert changes() == [0, 2, 0]

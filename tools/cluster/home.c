@@ -358,16 +358,20 @@ static err_t find_key(const struct home *h, struct arena *a, struct bytes *out, 
     if (node_key_draw(&text) != OK)
         return fail_set(fail, ERR_SERVER, "OpenSSL cannot generate the internode key");
     *out = buf_bytes(&text);
+    /* Otherwise the nodes would take the key for that of an earlier cluster. */
+    for (uint32_t i = 0; i < h->plan.nodes_count; i++)
+        TRY(write_file(home_path(h, i, "data/create-cluster", a), bytes_str(""), 0600, fail));
     return OK;
 }
 
 err_t home_share_key(const struct home *h, struct arena *a, struct fail *fail)
 {
     struct bytes key;
+    for (uint32_t i = 0; i < h->plan.nodes_count; i++)
+        TRY(make_directories(home_path(h, i, "data", a), a, fail));
     TRY(find_key(h, a, &key, fail));
     for (uint32_t i = 0; i < h->plan.nodes_count; i++) {
         const char *path = home_path(h, i, "data/internode.key", a);
-        TRY(make_directories(home_path(h, i, "data", a), a, fail));
         if (access(path, F_OK) != 0)
             TRY(write_file(path, key, 0600, fail));
     }
