@@ -568,6 +568,12 @@ int replication_factor_total(const struct replication *r);
 int32_t replication_factor_of_dc(const struct replication *r, struct bytes dc);
 /* True if the two place replicas alike. */
 bool replication_is_same(const struct replication *a, const struct replication *b);
+/* True if one replica has enough votes for QUORUM. */
+bool replication_has_lone_quorum(const struct replication *r);
+/* True if some consistency level needs one copy by the replication in force, and several by the one
+ * that was asked for. Until that is in force, its replicas are *spares*: they take the second copy
+ * of such writes, and answer no reads. */
+bool keyspace_needs_spares(const struct keyspace *ks);
 /* Returns the replication of a keyspace as users see it: what was asked for last. */
 static inline const struct replication *keyspace_shown_replication(const struct keyspace *ks)
 {

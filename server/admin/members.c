@@ -360,7 +360,7 @@ static bool put_waits(struct control *c, const struct change *x, struct buf *out
     char address[ADDRESS_TEXT_MAX];
     if (!control_waits_for(c, x, &m))
         return false;
-    address_format(m.internode, address);
+    moves_name(&m, address);
     buf_printf(out, "waits for %s, %s", address, moves_why(&m, action));
     const struct member *known = view_member(control_view(c), m.number);
     if (known && members_all_down(control_view(c), known->dc))

@@ -183,6 +183,19 @@ static struct placement *make_placement(const struct view *v, const struct view 
     return both;
 }
 
+/* Replicas that are too many for a placement get no copies, so the writes that need them fail. */
+static void place_spares(const struct view *v, const struct view *before, struct view_keyspace *k)
+{
+    const struct view_keyspace *was = before ? view_keyspace(before, k->name) : NULL;
+    const struct view_keyspace asked = {
+        .name = k->name, .replication = k->asked, .next_replication = k->asked};
+    if (was && was->spares && was->placement == k->placement &&
+        replication_is_same(was->asked, k->asked))
+        k->spares = placement_ref(was->spares);
+    else
+        k->spares = make_placement(v, NULL, &asked) ?: placement_ref(k->placement);
+}
+
 static err_t place_keyspace(struct view *v, const struct view_input *in, const struct keyspace *ks,
                             struct fail *fail)
 {
@@ -202,8 +215,12 @@ static err_t place_keyspace(struct view *v, const struct view_input *in, const s
             return fail_set(fail, ERR_INVALID, "Some ranges of keyspace %.*s have over %d replicas",
                             BYTES_FMT(ks->name), PLACEMENT_SETS_MAX);
     }
+    if (k->placement && !in->places && v->features >= FEATURE_SPARES && keyspace_needs_spares(ks)) {
+        k->asked = &ks->asked;
+        place_spares(v, before, k);
+    }
     const struct view_keyspace *was = before ? view_keyspace(before, ks->name) : NULL;
-    if (was && was->placement == k->placement)
+    if (was && was->placement == k->placement && was->spares == k->spares)
         k->placed_epoch = was->placed_epoch;
     if (rounds_of(v->schema, ks->name))
         k->votes_epoch = was && was->votes_epoch ? was->votes_epoch : v->epoch;
@@ -314,6 +331,7 @@ void view_unref(struct view *v)
         struct view_keyspace *k = slot->value;
         if (k->placement)
             placement_unref(k->placement);
+        placement_unref(k->spares);
     }
     map_free(&v->keyspaces);
     ring_unref(v->ring);

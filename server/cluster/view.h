@@ -150,6 +150,10 @@ struct view_keyspace {
     /* The replication in force, by which levels are judged over the placement's replicas, and the
      * one that comes into force with their second set: mostly the same. */
     const struct replication *replication, *next_replication;
+    /* While it needs spares (keyspace_needs_spares()): the replication that was asked for, and its
+     * placement. Else NULL, also once its replicas count as the second set. */
+    const struct replication *asked;
+    struct placement *spares;
     /* The epoch since when these replicas count. Who judges by an older one does not know them. */
     uint64_t placed_epoch;
     /* The epoch since when its replicas vote on conditional updates (cql/schema/rounds.h); 0: they

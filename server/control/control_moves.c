@@ -3,17 +3,17 @@
  * log and in gossip, so the next voter can take over at any moment.
  *
  *   waiting ─▶ COPY    somebody who joins, leaves or moves is up, a dead member is to be removed,
- *                      or a keyspace gets another replication
+ *                      or a keyspace gets another replication; and nobody has to be waited for
  *   COPY ─▶ BOTH       all have copied what they gain, and all that the sync needs are up
  *   BOTH ─▶ DONE       all have made their ranges equal, and who leaves has handed over the rest
  *   BOTH ─▶ COPY       somebody that the sync needs is down for SHORT_US: requests need not wait
  *
  *   COPY ─▶ COPY       some changes wait for a member that others do without: these go on alone;
  *                      or who is waited for is down for long, and can get its ranges later
+ *   COPY ─▶ waiting    the plan has waited for long, and at least as long as it had run before
  *
  * Who is passed over gets them by a change CATCH_UP, which begins when it is back. Who is to give
- * up ranges is waited for ten times as long: what it alone has of them is lost, which no write at a
- * quorum can be, nor one for which another node keeps hints.
+ * up ranges is waited for until it is back or declared dead.
  *
  * Who is away for AWAY_US joins no more: deletions cannot be forgotten until it is decided.
  *
@@ -30,7 +30,6 @@ enum {
     LOOK_US = 1000 * 1000,
     SHORT_US = 3 * 1000 * 1000,
     PASS_OVER_US = 30 * 1000 * 1000,
-    GIVER_TIMES = 10,
     /* Changes are tried on rings of so many tokens together in a turn; the next comes soon. */
     TURN_TOKENS = 8 * 1024,
     TURN_GAP_US = 10 * 1000,
@@ -123,7 +122,7 @@ static bool are_done(const struct control *c, bool but_leaving)
     return true;
 }
 
-void moves_note_passed(struct control *c, const struct view *v)
+void moves_note_passed(struct control *c)
 {
     const struct metadata_state *s = metadata_current(c->metadata);
     for (uint8_t i = 0; s && i < s->changes.passed.count; i++) {
@@ -136,12 +135,6 @@ void moves_note_passed(struct control *c, const struct view *v)
                     "token ranges are being reassigned without %s, which is down: it will stream "
                     "its new ranges when it is back",
                     address);
-        if (moves_view(v) && moves_gives_up(moves_view(v), m->number))
-            control_log(
-                c, EVENT_REPLICATION, EVENT_WARN,
-                "%s loses ranges while it is down: writes to them that reached no other node are "
-                "lost. When it is back, run nodetool cleanup on it to free their space",
-                address);
     }
     c->moves_passed = s ? s->changes.passed : (struct change_passed){0};
 }
@@ -183,6 +176,8 @@ static bool can_begin(const struct control *c, const struct change *x)
     if (x->kind == CHANGE_CATCH_UP)
         return can_catch_up(c);
     const struct metadata_state *s = metadata_current(c->metadata);
+    if (change_replaces_spares(x) && metadata_needs_spares(s))
+        return false;
     if (x->kind == CHANGE_LEAVE && (awaits_replication(s, x) ||
                                     replicas_must_fall(c, metadata_state_member(s, x->member)->dc)))
         return false;
@@ -259,21 +254,28 @@ static bool give_up_absent(struct control *c)
     return false;
 }
 
-/* Says once in a step whom it waits for. */
+/* Says so once for each member and state of the queue. */
+static void say_waits(struct control *c, const struct member *absent)
+{
+    if (c->moves_waited == queue_of(c)->changed_epoch && c->moves_waited_for == absent->number)
+        return;
+    char address[ADDRESS_TEXT_MAX];
+    const char *action, *why = moves_why(absent, &action);
+    moves_name(absent, address);
+    control_log(c, EVENT_REPLICATION, EVENT_WARN, "the pending ranges wait for %s, %s. %s", address,
+                why, action);
+    c->moves_waited = queue_of(c)->changed_epoch;
+    c->moves_waited_for = absent->number;
+}
+
 static bool can_sync(struct control *c)
 {
     const struct view *both = moves_view(c->view);
     const struct member *absent = NULL;
     if (both == NULL || moves_may_all_sync(both, &absent))
         return both != NULL;
-    if (absent && c->moves_waited != both->changes.step_epoch) {
-        char address[ADDRESS_TEXT_MAX];
-        const char *action, *why = moves_why(absent, &action);
-        address_format(absent->internode, address);
-        control_log(c, EVENT_REPLICATION, EVENT_WARN, "the pending ranges wait for %s, %s. %s",
-                    address, why, action);
-        c->moves_waited = both->changes.step_epoch;
-    }
+    if (absent)
+        say_waits(c, absent);
     return false;
 }
 
@@ -340,13 +342,8 @@ static bool misses_too_much(const struct control *c, const struct changes *q)
 /* True if the planned changes of q, which passes over nobody, may do without these members. */
 static bool may_pass_over(struct control *c, const struct changes *q, const struct change_passed *p)
 {
-    const struct metadata_state *s = metadata_current(c->metadata);
     struct view *both = control_view_with(c, q);
     bool may = both && moves_may_pass_over(both, p->members, p->count);
-    for (uint8_t i = 0; may && i < p->count; i++)
-        may = !moves_gives_up(both, p->members[i]) ||
-              metadata_down_us(c->metadata, &metadata_state_member(s, p->members[i])->host_id) >=
-                  GIVER_TIMES * pass_over_us(c);
     if (both)
         view_unref(both);
     return may;
@@ -450,15 +447,56 @@ bool control_waits_for(struct control *c, const struct change *x, struct member 
     return waits(c, &q, out) && out->number;
 }
 
+static bool are_all_well(const struct view *v)
+{
+    for (uint32_t i = 0; i < v->members_count; i++)
+        if (!v->members[i].up || v->members[i].lacks != LACKS_NOTHING)
+            return false;
+    return true;
+}
+
+/* True if that plan, which is not under way, would have to wait for a member. */
+static bool would_wait(struct control *c, const struct change_plan *p)
+{
+    struct changes q = *queue_of(c);
+    struct member absent = {0};
+    if (p->count == 0 || are_all_well(c->view))
+        return false;
+    q.passed = (struct change_passed){0};
+    for (uint8_t i = 0, k = 0; i < q.count; i++)
+        k += q.items[i].is_planned = k < p->count && p->ids[k] == q.items[i].id;
+    bool any = waits(c, &q, &absent);
+    if (absent.number)
+        say_waits(c, &absent);
+    return any;
+}
+
+static void begin(struct control *c, struct change_plan next)
+{
+    if (would_wait(c, &next) && !has_plan_apart(c, &next))
+        return;
+    c->moves_could_sync = c->now.mono;
+    propose(c, next);
+}
+
+/* A plan that goes back to waiting has to copy everything again. */
+static bool has_waited_too_long(const struct control *c)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    int64_t waited_us = c->now.mono.us - c->moves_could_sync.us;
+    return s->features >= FEATURE_SPARES && !metadata_needs_spares(s) &&
+           waited_us > 2 * pass_over_us(c) &&
+           2 * (waited_us / 1000000) >= wall_s(c->now.wall) - s->changes.since_s;
+}
+
 static void go_on(struct control *c)
 {
     enum change_step step = queue_of(c)->step;
     struct change_plan next = make_plan(c);
-    if (step == CHANGE_WAITING) {
-        c->moves_could_sync = c->now.mono;
-        propose(c, next);
-        return;
-    }
+    if (step == CHANGE_WAITING)
+        return begin(c, next);
+    if (queue_of(c)->since_s == 0) /* the step tells purges up to which time they may go */
+        return propose(c, plan_under_way(c, CHANGE_COPY));
     bool can = can_sync(c), done = can && are_done(c, false);
     if (done && !may_still_pass_over(c))
         can = done = false;
@@ -474,6 +512,17 @@ static void go_on(struct control *c)
         propose(c, next);
     else if (step == CHANGE_BOTH && c->now.mono.us - c->moves_could_sync.us > SHORT_US)
         propose(c, plan_under_way(c, CHANGE_COPY));
+    else if (has_waited_too_long(c))
+        propose(c, plan_under_way(c, CHANGE_WAITING));
+}
+
+/* A node that has just started takes all members for down. */
+static void say_own_change_waits(struct control *c)
+{
+    struct member absent;
+    if (own_change(c) && c->now.mono.us - c->started.us > SHORT_US && !are_all_well(c->view) &&
+        control_waits_for(c, own_change(c), &absent))
+        say_waits(c, &absent);
 }
 
 static void review_leaving(struct control *c)
@@ -494,9 +543,11 @@ void moves_tick(struct control *c)
         return;
     c->moves_due.us = c->now.mono.us + LOOK_US;
     review_leaving(c);
-    if (!metadata_is_first_voter(c->metadata) ||
-        c->view->epoch != metadata_current(c->metadata)->epoch) {
+    bool is_current = c->view->epoch == metadata_current(c->metadata)->epoch;
+    if (!metadata_is_first_voter(c->metadata) || !is_current) {
         c->moves_could_sync = c->now.mono; /* who takes over looks for itself */
+        if (is_current)
+            say_own_change_waits(c);
         return;
     }
     if (!give_up_absent(c))

@@ -104,8 +104,9 @@ struct control {
         struct change_plan plan;
         uint8_t done;
     } apart;
-    /* The epoch of the step in which it said for whom it waits. */
+    /* The changed_epoch of the queue when it said for whom it waits. */
     uint64_t moves_waited;
+    member_number moves_waited_for;
     struct change_passed moves_passed; /* of whom the log was told that they are passed over */
     /* The last step of which shard 0 has done this node's part, and what that has moved. */
     struct {
@@ -350,7 +351,7 @@ struct mono_us moves_deadline(const struct control *c);
 /* Has the next tick look whether a step can be taken: something was heard that may allow it. */
 void moves_look_soon(struct control *c);
 /* Tells the operator of members that a change goes on without. */
-void moves_note_passed(struct control *c, const struct view *v);
+void moves_note_passed(struct control *c);
 /* Takes note that a shard has done its part of a step, and announces when the node has. */
 void moves_take(struct control *c, const struct message_moved *m);
 /* Takes the outcome of control_ask_statement(). False: m is the reply to something else. */

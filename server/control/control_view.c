@@ -350,7 +350,7 @@ void control_make_view(struct control *c, const struct metadata_state *s)
     arena_free(&a);
     make_events(c, c->view, v);
     missed_note_view(c, c->view, v);
-    moves_note_passed(c, v);
+    moves_note_passed(c);
     events_note_view(c, c->view, v);
     metadata_set_streams(c->metadata, streams_for(c, v->next ? v->next : v));
     if (c->told)

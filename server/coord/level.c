@@ -59,6 +59,11 @@ int32_t level_block_for(uint16_t cl, const struct replication *r, struct bytes l
     }
 }
 
+bool level_needs_several(uint16_t cl, const struct replication *r, struct bytes local_dc)
+{
+    return cl == CL_QUORUM ? !replication_has_lone_quorum(r) : level_block_for(cl, r, local_dc) > 1;
+}
+
 /* --- The terms of a level --------------------------------------------------------------------- */
 
 /* A level asks some replicas for votes. */
@@ -72,11 +77,11 @@ struct term {
 };
 
 /* Where a walk through the terms of a level is: first come those over the replicas before a change,
- * then those over the ones after it. */
+ * then those over the ones after it, and then the one for a second copy. */
 struct terms {
     uint16_t cl;
     const struct replicas *all;
-    bool is_after;
+    enum { TERMS_BEFORE, TERMS_AFTER, TERMS_SECOND_COPY } stage;
     size_t next;
 };
 
@@ -90,7 +95,7 @@ static const struct member *member_of(const struct replicas *all, uint16_t repli
     return &all->view->members[all->nodes[replica]];
 }
 
-static struct bytes local_dc(const struct replicas *all)
+struct bytes replicas_local_dc(const struct replicas *all)
 {
     const struct member *self = view_self(all->view);
     if (!bytes_is_null(all->local_dc))
@@ -125,7 +130,8 @@ static struct term make_term(uint16_t cl, const struct replicas *all, uint32_t v
                              .dc = r->dcs[i].dc};
     bool is_local = level_is_local(cl);
     struct term t = {.voters = is_local ? voters & in_local_dc(all) : voters,
-                     .needed = level_block_for(cl, r, is_local ? local_dc(all) : BYTES_NULL),
+                     .needed =
+                         level_block_for(cl, r, is_local ? replicas_local_dc(all) : BYTES_NULL),
                      .dc = BYTES_NULL,
                      .all = all,
                      .by = cl == CL_QUORUM && r->votes.count ? r : NULL};
@@ -136,18 +142,28 @@ static struct term make_term(uint16_t cl, const struct replicas *all, uint32_t v
     return t;
 }
 
+static bool second_copy_term(uint16_t cl, const struct replicas *all, struct term *out)
+{
+    if (all->asked == NULL || !level_needs_several(cl, all->asked, replicas_local_dc(all)))
+        return false;
+    *out = (struct term){.voters = level_voters(cl, all), .needed = 2, .dc = BYTES_NULL};
+    return !level_is_serial(cl) || __builtin_popcount(out->voters) > 1;
+}
+
 static bool next_term(struct terms *t, struct term *out)
 {
     const struct replicas *all = t->all;
-    const struct replication *r = t->is_after ? all->next_replication : all->replication;
+    if (t->stage == TERMS_SECOND_COPY)
+        return t->next++ == 0 && second_copy_term(t->cl, all, out);
+    const struct replication *r = t->stage ? all->next_replication : all->replication;
     if (t->next == (is_per_dc(t->cl, r) ? r->dcs_count : 1)) {
-        if (t->is_after || !replicas_are_changing(all))
+        if (!replicas_are_changing(all))
             return false;
-        t->is_after = true;
+        t->stage++;
         t->next = 0;
         return next_term(t, out);
     }
-    *out = make_term(t->cl, all, t->is_after ? all->after : all->before, r, t->next++);
+    *out = make_term(t->cl, all, t->stage ? all->after : all->before, r, t->next++);
     return true;
 }
 
@@ -287,15 +303,16 @@ void level_count(uint16_t cl, const struct replicas *all, uint32_t acked, int32_
 {
     struct terms terms = {.cl = cl, .all = all};
     struct term t;
-    bool was_after = false, is_short = false;
+    unsigned stage = TERMS_BEFORE;
+    bool is_short = false;
     *required = *received = 0;
     while (next_term(&terms, &t)) {
-        if (terms.is_after && !was_after) {
-            if (is_short)
+        if (terms.stage != stage) {
+            if (is_short || (terms.stage == TERMS_SECOND_COPY && *required >= t.needed))
                 return;
             *required = *received = 0;
         }
-        was_after = terms.is_after;
+        stage = terms.stage;
         int32_t n = votes(acked, &t);
         is_short = is_short || n < t.needed;
         *required += t.needed;
@@ -389,6 +406,9 @@ err_t coord_check(uint16_t cl, const struct keyspace *ks, const struct topology 
         if (present < needed)
             return outcome_unavailable(cl, ks, r->dcs[i].dc, needed, present, fail);
     }
+    if (write && ks->asked.options.count && keyspace_needs_spares(ks) &&
+        level_needs_several(cl, &ks->asked, t->local_dc))
+        return outcome_unavailable(cl, ks, BYTES_NULL, 2, here > 0, fail);
     int32_t needed = level_block_for(cl, r, t->local_dc);
     if (is_per_dc(cl, r) || here >= needed || (here && level_is_serial(cl)))
         return OK;

@@ -1,6 +1,10 @@
 /* See moves.h. */
 #include "server/coord/moves.h"
 
+#include "cql/types/value.h"
+
+#include <stdio.h>
+
 const struct view *moves_view(const struct view *v)
 {
     return v->ring_after ? v : v->next;
@@ -161,22 +165,12 @@ bool moves_may_pass_over(const struct view *both, const member_number *members, 
     struct replicas all;
     for (struct all_moves a = {.m.v = both}; next_of_all(&a, &all);) {
         uint32_t absent = find_members(&all, members, count), late = absent & moves_gaining(&all);
-        if (all.replication != all.next_replication &&
-            (absent & moves_leaving(&all) & ~moves_dead(&all)))
+        if (absent & moves_leaving(&all) & ~moves_dead(&all))
             return false;
-        if (late && !replicas_can_wait_for(&all, late))
+        if (late && (keyspace_needs_spares(a.m.ks) || !replicas_can_wait_for(&all, late)))
             return false;
     }
     return true;
-}
-
-bool moves_gives_up(const struct view *both, member_number member)
-{
-    struct replicas all;
-    for (struct all_moves a = {.m.v = both}; next_of_all(&a, &all);)
-        if (find_members(&all, &member, 1) & moves_leaving(&all) & ~moves_dead(&all))
-            return true;
-    return false;
 }
 
 uint16_t moves_leader(const struct replicas *all)
@@ -202,6 +196,16 @@ static const struct member *first_absent(const struct keyspace *ks, const struct
     else if (absent == 0)
         absent = lacking & present;
     return absent ? &all->view->members[all->nodes[__builtin_ctz(absent)]] : NULL;
+}
+
+void moves_name(const struct member *m, char *out)
+{
+    if (!address_is_none(m->internode))
+        return address_format(m->internode, out);
+    struct buf id = {0};
+    uuid_print(m->host_id.b, &id);
+    snprintf(out, ADDRESS_TEXT_MAX, "%.*s", BYTES_FMT(buf_bytes(&id)));
+    buf_free(&id);
 }
 
 const char *moves_why(const struct member *m, const char **action)

@@ -49,12 +49,10 @@ uint32_t moves_lacking(const struct keyspace *ks, const struct replicas *all);
  * others come later. UINT16_MAX: there is none. */
 uint16_t moves_leader(const struct replicas *all);
 /* True if a plan may go on without these members (ascending), which gain ranges: the other replicas
- * of each are enough for quorums until they are back. both: as if it did not. A change of
- * replication never goes on without a replica that it removes, which may have the only copy of a
- * write. */
+ * of each are enough for quorums until they are back. both: as if it did not. No plan goes on
+ * without a replica that gives up a range, which may have the only copy of a write, unless that is
+ * declared dead. Nor does it go on without a spare, which may have the only second copy. */
 bool moves_may_pass_over(const struct view *both, const member_number *members, size_t count);
-/* True if the member, which is not declared dead, gives up a range of a user's keyspace. */
-bool moves_gives_up(const struct view *both, member_number member);
 /* True if the replicas of a range can be made equal among those that are present, so that no write
  * that was acknowledged is missed: all that gain or leave it and are neither declared dead nor
  * passed over take part, and the absent are no quorum. Those of `lacking` take part too, and get
@@ -69,6 +67,8 @@ bool moves_may_refuse(const struct keyspace *ks, const struct replicas *all, uin
 /* True if moves_may_sync() is so of all ranges. Else *waits_for, which may be NULL, is a member
  * that is needed, and down or without its rows. */
 bool moves_may_all_sync(const struct view *both, const struct member **waits_for);
+/* Writes the member's address as address_format() does, or its host id if that is unknown. */
+void moves_name(const struct member *m, char *out);
 /* Says in a clause why a change waits for that member, and what an operator can do. */
 const char *moves_why(const struct member *m, const char **action);
 

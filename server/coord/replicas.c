@@ -21,6 +21,7 @@ void replicas_in(const struct view *v, const struct keyspace *ks, struct token t
     out->ks = ks;
     out->replication = out->next_replication = &ks->replication;
     out->before = out->after = 0;
+    out->asked = NULL;
     out->local_dc = BYTES_NULL;
     out->count = 0;
     out->noted.needed = 0;
@@ -48,12 +49,29 @@ void replicas_in(const struct view *v, const struct keyspace *ks, struct token t
     }
 }
 
+void replicas_add_spares(struct replicas *all, struct token token, uint16_t cl)
+{
+    const struct view_keyspace *k = all->view->schema->marks & SCHEMA_HAS_ASKED
+                                        ? view_keyspace(all->view, all->ks->name)
+                                        : NULL;
+    if (k == NULL || k->asked == NULL || !level_needs_several(cl, k->asked, replicas_local_dc(all)))
+        return;
+    uint16_t count;
+    const uint16_t *nodes = placement_replicas(k->spares, token, &count);
+    all->asked = k->asked;
+    for (uint16_t i = 0; i < count && all->count < REPLICAS_MAX; i++)
+        if (!replicas_have(all, nodes[i]))
+            all->nodes[all->count++] = nodes[i];
+}
+
 /* True if `all`, the replicas of a token, have another one of the keyspace in the same shards. */
 static bool have_together(const struct replicas *all, const struct keyspace *ks, struct token token,
                           struct token other)
 {
     struct replicas others;
     replicas_in(all->view, ks, other, &others);
+    if (all->asked)
+        replicas_add_spares(&others, other, CL_ALL);
     bool same =
         others.count == all->count && others.before == all->before && others.after == all->after;
     for (uint16_t i = 0; same && i < all->count; i++) {

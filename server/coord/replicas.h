@@ -139,6 +139,9 @@ struct replicas {
      * the two are the same. */
     const struct replication *replication, *next_replication;
     uint32_t before, after;
+    /* After replicas_add_spares(): the replication that decides which levels need a second copy.
+     * Nodes that are in neither set are its spares. Else NULL. */
+    const struct replication *asked;
     /* The datacenter that LOCAL levels mean; null: this node's. */
     struct bytes local_dc;
     uint16_t count;
@@ -163,7 +166,7 @@ static inline uint32_t lowest_bit(uint32_t set)
 }
 static inline bool replicas_are_changing(const struct replicas *all)
 {
-    return all->before != all->after || all->replication != all->next_replication;
+    return all->before != all->after || all->replication != all->next_replication || all->asked;
 }
 /* Finds the replicas of a token under a view: this node alone for LocalStrategy, none for a
  * keyspace that the view does not have. */
@@ -174,6 +177,17 @@ static inline void replicas_of(const struct coord_env *e, const struct keyspace 
                                struct token token, struct replicas *out)
 {
     replicas_in(e->view, ks, token, out);
+}
+/* Makes them the nodes that a write of that token at that level goes to: adds the keyspace's spares
+ * if the level needs a second copy (keyspace_needs_spares()). Reads never ask spares. */
+void replicas_add_spares(struct replicas *all, struct token token, uint16_t cl);
+/* Finds the nodes that a write at any level may go to, under the newest view. These also vote on
+ * conditional updates. */
+static inline void replicas_with_spares(const struct coord_env *e, const struct keyspace *ks,
+                                        struct token token, struct replicas *out)
+{
+    replicas_of(e, ks, token, out);
+    replicas_add_spares(out, token, CL_ALL);
 }
 /* True if something is attached to a mutation of that token (cql/data/attached.h) which they do not
  * store with it: it has other replicas, or on one of them another shard. */
@@ -201,7 +215,8 @@ static inline uint32_t replicas_all(const struct replicas *all)
  * (option `quorum`). Those replicas satisfy a level that satisfy each of its terms.
  * Most levels have one term over all replicas, LOCAL levels one over those of this node's
  * datacenter, EACH_QUORUM one for each datacenter. While the range changes its replicas a level has
- * the terms of the old ones, and also those of the new ones. */
+ * the terms of the old ones, and also those of the new ones. With spares, a level that needs
+ * several copies by the replication that was asked for has one more term: any two nodes. */
 
 /* True for SERIAL and LOCAL_SERIAL. */
 static inline bool level_is_serial(uint16_t cl)
@@ -213,6 +228,10 @@ bool level_is_local(uint16_t cl);
 /* Returns how many replicas, or votes, a level waits for under a replication: Cassandra's
  * blockFor. */
 int32_t level_block_for(uint16_t cl, const struct replication *r, struct bytes local_dc);
+/* True if no single replica satisfies the level under that replication. */
+bool level_needs_several(uint16_t cl, const struct replication *r, struct bytes local_dc);
+/* Returns the datacenter that LOCAL levels mean for these replicas. */
+struct bytes replicas_local_dc(const struct replicas *all);
 /* Notes in `all` what a level asks of these replicas, so that the functions below need not find it
  * out again at each answer. Whoever changes `all` afterwards notes it anew. */
 void level_note(uint16_t cl, struct replicas *all);

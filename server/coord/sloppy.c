@@ -21,7 +21,7 @@ static bool is_quorum_of_who_stays(uint16_t cl, const struct replicas *all)
 
 bool level_may_be_sloppy(uint16_t cl, const struct replicas *all)
 {
-    return is_quorum_of_who_stays(cl, all) && all->replication == all->next_replication;
+    return is_quorum_of_who_stays(cl, all) && !replicas_are_changing(all);
 }
 
 /* --- Writes ----------------------------------------------------------------------------------- */

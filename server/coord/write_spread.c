@@ -186,6 +186,8 @@ static void store_hint(struct coord_write *w, struct part *p, uint16_t replica,
     struct spread *s = w->spread;
     struct coord_env *e = s->o.env;
     const struct member *to = member_of(p, replica);
+    if (!((p->all.before | p->all.after) & bit(replica))) /* a spare gets it by streaming */
+        return;
     enum hint_fate fate =
         local_hints_table(e->view->schema) ? hint_fate_of(s, p, to) : FATE_DISABLED;
     if (fate == FATE_STORED && !s->o.replay && hint_limit_is_reached(e, to->number))
@@ -437,6 +439,8 @@ static void begin_part(const struct spread *s, struct part *p, const struct coor
     p->mutation = m;
     replicas_in(s->view, m->table->ks, m->token, &p->all);
     p->all.local_dc = s->o.local_dc;
+    if (__builtin_expect(s->view->schema->marks & SCHEMA_HAS_ASKED, 0) && !s->o.replay)
+        replicas_add_spares(&p->all, m->token, s->o.cl);
     level_note(s->o.cl, &p->all);
 }
 

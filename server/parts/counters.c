@@ -470,7 +470,7 @@ static err_t check_update(struct counters *c, const struct message *m, const str
         return ERR_TIMED_OUT;
     if (t == NULL || !t->is_counter)
         return ERR_NOT_FOUND;
-    replicas_of(e, t->ks, x->token, &all);
+    replicas_with_spares(e, t->ks, x->token, &all);
     if (replicas_refuse(&all, m->epoch, &x->table_id))
         return ERR_STALE_EPOCH;
     if (store_is_rebuilding(c->shard->store))

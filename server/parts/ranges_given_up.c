@@ -181,13 +181,30 @@ static struct token_set tokens_of(const struct placement *p, uint32_t self, enum
     return out;
 }
 
+/* Of which tokens this node is a spare, and no replica. */
+static struct token_set spare_tokens(const struct view *v, struct bytes keyspace)
+{
+    const struct view_keyspace *k = view_keyspace(v, keyspace);
+    if (k == NULL || k->spares == NULL)
+        return (struct token_set){0};
+    struct token_set out = tokens_of(k->spares, v->self, ALL_TOKENS);
+    struct token_set own = tokens_of(k->placement, v->self, ALL_TOKENS);
+    token_set_change(TOKENS_OF_FIRST_ALONE, &out, &own);
+    token_set_free(&own);
+    return out;
+}
+
 /* What this node is a replica of, before or after a change, or is to be. */
 static struct token_set own_tokens(const struct view *v, struct bytes keyspace)
 {
-    const struct view *both = moves_view(v);
-    const struct view_keyspace *k = view_keyspace(both ? both : v, keyspace);
-    return k && k->placement ? tokens_of(k->placement, (both ? both : v)->self, ALL_TOKENS)
-                             : (struct token_set){0};
+    const struct view *both = moves_view(v) ?: v;
+    const struct view_keyspace *k = view_keyspace(both, keyspace);
+    struct token_set out = spare_tokens(v, keyspace);
+    struct token_set own =
+        k && k->placement ? tokens_of(k->placement, both->self, ALL_TOKENS) : (struct token_set){0};
+    token_set_change(TOKENS_OF_EITHER, &out, &own);
+    token_set_free(&own);
+    return out;
 }
 
 static struct token_set tokens_in_force(const struct view *v, struct bytes keyspace)
@@ -260,6 +277,18 @@ static void give_up_all_but_own(struct ranges_given_up *g, const struct view *v,
     token_map_free(&gone);
 }
 
+/* Takes the map. may_have_had: this node may have given these ranges up while it was down. */
+static void add_coming(struct ranges_given_up *g, struct token_map coming, bool may_have_had)
+{
+    if (may_have_had) {
+        struct token_map fresh = combine(TOKENS_OF_FIRST_ALONE, &coming, &g->coming);
+        replace(&g->given, combine(TOKENS_OF_EITHER, &g->given, &fresh));
+        token_map_free(&fresh);
+    }
+    replace(&g->coming, combine(TOKENS_OF_EITHER, &g->coming, &coming));
+    token_map_free(&coming);
+}
+
 /* What was copied stays while changes are under way, be it part of the plan or not. Afterwards it
  * is given up unless this node has it now: deletions may be forgotten that the copy has not
  * seen. */
@@ -269,22 +298,19 @@ static void note_coming(struct ranges_given_up *g, const struct view *v)
         give_up_all_but_own(g, v, &g->coming);
         token_map_free(&g->coming);
     }
-    struct token_map coming = moving_tokens(moves_view(v), TOKENS_COMING);
-    /* This node may have given them up while it was down. */
-    if (!is_both(v)) {
-        struct token_map fresh = combine(TOKENS_OF_FIRST_ALONE, &coming, &g->coming);
-        replace(&g->given, combine(TOKENS_OF_EITHER, &g->given, &fresh));
-        token_map_free(&fresh);
-    }
-    replace(&g->coming, combine(TOKENS_OF_EITHER, &g->coming, &coming));
-    token_map_free(&coming);
+    struct token_map spare = {0};
+    const struct keyspace *ks;
+    for (size_t i = 0; (ks = schema_next_keyspace(v->schema, &i));)
+        token_map_set(&spare, ks->name, spare_tokens(v, ks->name));
+    add_coming(g, moving_tokens(moves_view(v), TOKENS_COMING), !is_both(v));
+    add_coming(g, spare, true);
     g->coming_since = v->changes.since_epoch;
 }
 
 static bool is_same(const struct view *a, const struct view *b)
 {
     return a->schema == b->schema && a->ring == b->ring && a->ring_after == b->ring_after &&
-           a->changes.step_epoch == b->changes.step_epoch &&
+           a->changes.step_epoch == b->changes.step_epoch && a->features == b->features &&
            (a->next ? a->next->ring : NULL) == (b->next ? b->next->ring : NULL);
 }
 

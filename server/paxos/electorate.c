@@ -50,7 +50,7 @@ void asker_free(struct asker *a)
 uint32_t electorate_find(struct electorate *e, const struct keyspace *ks)
 {
     const struct asker *a = e->asker;
-    replicas_of(&a->proposer->shard->host.coord, ks, e->token, &e->all);
+    replicas_with_spares(&a->proposer->shard->host.coord, ks, e->token, &e->all);
     e->all.local_dc = a->local_dc;
     uint32_t voters = replicas_up(&e->all);
     return a->serial == CL_LOCAL_SERIAL ? electorate_local(e, voters) : voters;

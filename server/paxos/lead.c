@@ -262,7 +262,7 @@ static bool can_be_decided(const struct proposer *p, const struct message_cas *c
     const struct transaction_partition *all;
     for (size_t i = transaction_partitions(c->run, &all); i--;) {
         struct replicas r;
-        replicas_of(&p->shard->host.coord, all[i].table->ks, all[i].token, &r);
+        replicas_with_spares(&p->shard->host.coord, all[i].table->ks, all[i].token, &r);
         if (r.count == 0 || !level_reached(CL_SERIAL, &r, replicas_up(&r), false))
             return false;
     }

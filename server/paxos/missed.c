@@ -156,7 +156,7 @@ bool missed_await_logs(struct missed *m, struct message_cas *c, uint64_t seq)
         struct replicas all;
         if (t == NULL)
             continue;
-        replicas_of(&h->coord, t->ks, one->token, &all);
+        replicas_with_spares(&h->coord, t->ks, one->token, &all);
         /* If the replicas have changed meanwhile, those that wrote it may have been others. */
         if (view_refuses(all.view, c->taken_epoch, &t->id) ||
             replicas_lack_attached(&all, one->token, one->bytes))

@@ -16,7 +16,7 @@
  * quorums of both SERIAL and LOCAL_SERIAL. */
 static inline bool voters_are_quorum(uint16_t serial, const struct replicas *all, uint32_t voters)
 {
-    return voters && (serial == CL_ALL ? voters == replicas_all(all)
+    return voters && (serial == CL_ALL ? ((all->before | all->after) & ~voters) == 0
                                        : level_reached(serial, all, voters, false));
 }
 

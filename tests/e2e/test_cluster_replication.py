@@ -1,8 +1,11 @@
 """ALTER KEYSPACE … replication while clients read and write: the data moves by itself, and what was
 asked for comes into force when it is there."""
 
+import concurrent.futures
+import contextlib
+
 import pytest
-from cassandra import InvalidRequest
+from cassandra import InvalidRequest, Unavailable
 from cassandra.protocol import ConfigurationException
 
 import clusters
@@ -50,6 +53,68 @@ def alter(session, factors, strategy='NetworkTopologyStrategy'):
 
 def count_rows(session):
     return session.execute(clusters.statement('SELECT count(*) FROM ks.t', 'ALL')).one()[0]
+
+
+@pytest.mark.slow
+def test_a_raise_from_one_replica_survives_a_lost_disk(make_cluster):
+    """A node that is down keeps the change from ending, while another one loses its disk."""
+    cluster = make_cluster({'dc1': 3}, 'num_tokens=4', 'shards=1')
+    first, lost, down = cluster.nodes
+    session = cluster.session(first)
+    cluster.keyspace(session, 'ks', dc1=1)
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY)')
+    session.execute('CREATE TABLE ks.c (k int PRIMARY KEY, n counter)')
+    cluster.stop(down)
+    replicate(session, 3)
+    texts = ['INSERT INTO ks.t (k) VALUES (%d)', 'INSERT INTO ks.t (k) VALUES (%d) IF NOT EXISTS',
+             'UPDATE ks.c SET n = n + 1 WHERE k = %d']
+
+    def write(k):
+        with contextlib.suppress(Unavailable):
+            session.execute(clusters.statement(texts[k % 3] % k, 'QUORUM'))
+            return True
+    clusters.eventually(lambda: '\nDN' in cluster.run('nodetool', first, 'status'))
+    written = set(filter(write, range(90)))
+    assert {k % 3 for k in written} == {0, 1, 2}
+
+    cluster.kill(lost)
+    cluster.start(down)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        replaced = pool.submit(cluster.replace, lost)
+        clusters.eventually(lambda: 'removenode force' in cluster.log_text(lost), 60)
+        cluster.run('nodetool', first, 'removenode', 'force')
+        replaced.result()
+    cluster.moved()
+    assert written == {row.k for table in 'tc' for row in clusters.eventually(
+        lambda: list(session.execute(clusters.statement(f'SELECT k FROM ks.{table}', 'ALL'))))}
+
+
+@pytest.mark.slow
+def test_a_join_waits_for_a_node_that_gives_up_ranges(make_cluster):
+    cluster = make_cluster({'dc1': 4}, 'num_tokens=4', 'shards=1', 'hinted_handoff_enabled=false',
+                           'auto_repair.enabled=false', start=False)
+    first, second, giver, late = cluster.nodes
+    cluster.start(first, second, giver)
+    session = cluster.session(giver)
+    cluster.keyspace(session, 'ks', dc1=3)
+    session.execute("CREATE TABLE ks.t (k int PRIMARY KEY) "
+                    "WITH tombstone_gc = {'mode': 'immediate'}")
+    cluster.stop(first, second)
+    for k in range(50):
+        session.execute(clusters.statement(f'INSERT INTO ks.t (k) VALUES ({k})', 'ONE'))
+    cluster.stop(giver)
+    cluster.start(first, second)
+    cluster.run('start', '--timeout', '1', late, check=False)
+    clusters.eventually(lambda: f'wait for {giver}:7000' in cluster.log_text(first), 60)
+    clusters.eventually(lambda: 'pending ranges wait for' in cluster.log_text(late), 60)
+
+    session = cluster.session(first)
+    session.execute(clusters.statement('DELETE FROM ks.t WHERE k = 50', 'QUORUM'))
+    clusters.eventually(lambda: 'kept' not in cluster.run(
+        'nodetool', first, 'garbagecollect', 'ks'), 30, 'a purge', pause_s=0.5)
+    cluster.start(giver, late)
+    cluster.moved()
+    assert clusters.eventually(lambda: count_rows(session)) == 50
 
 
 @pytest.mark.slow

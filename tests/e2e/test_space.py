@@ -242,41 +242,6 @@ def test_a_join_beside_a_full_member(mount, make_cluster):
         assert {row.k for row in found} == set(range(100))
 
 
-@pytest.mark.long
-@pytest.mark.timeout(900)
-def test_a_member_that_is_down_gives_up_ranges(make_cluster):
-    """To a new node, after five minutes. What was deleted meanwhile does not come back with the
-    ranges. ALTER KEYSPACE would wait for the member without a limit."""
-    cluster = make_cluster({'dc1': 3}, 'shards=1', 'num_tokens=4', 'hinted_handoff_enabled=false',
-                           timeout_s=420)
-    session, down = cluster.session(cluster.nodes[0]), cluster.nodes[2]
-    session.execute(KEYSPACE % 3)
-    session.execute("CREATE TABLE ks.t (k int PRIMARY KEY) WITH tombstone_gc = "
-                    "{'mode': 'immediate'}")
-    cluster.agree()
-
-    def keys():
-        return {r.k for r in session.execute(clusters.statement('SELECT k FROM ks.t', 'ALL'))}
-
-    for k in range(200):
-        session.execute(clusters.statement(f'INSERT INTO ks.t (k) VALUES ({k})', 'ALL'))
-    cluster.kill(down)
-    added, = cluster.add('dc1:1')
-    assert f'{down}:7000 loses ranges while it is down' in cluster.log_text(cluster.nodes[0])
-    cluster.moved()
-    cluster.start(down)
-    assert clusters.eventually(keys, 60, 'a read at ALL') == set(range(200))
-    for k in range(100):
-        session.execute(clusters.statement(f'DELETE FROM ks.t WHERE k = {k}', 'ALL'))
-    time.sleep(2)  # deletions are of whole seconds
-    for node in cluster.nodes:
-        cluster.run('nodetool', node, 'flush')
-        cluster.run('nodetool', node, 'garbagecollect')
-    cluster.decommission(added)
-    cluster.moved()
-    assert keys() == set(range(100, 200))
-
-
 def file_mib(node):
     return (node.directory / 'shards/000/data.mdb').stat().st_size >> 20
 

@@ -283,6 +283,28 @@ int32_t replication_factor_of_dc(const struct replication *r, struct bytes dc)
     return r->class == REPLICATION_SIMPLE ? r->factor : 0;
 }
 
+bool replication_has_lone_quorum(const struct replication *r)
+{
+    int32_t total = replication_factor_total(r), most = total > 0;
+    for (const struct replication_dc *d = r->dcs; d && d < r->dcs + r->dcs_count; d++) {
+        total += d->factor * d->extra_votes;
+        most = d->factor && 1 + d->extra_votes > most ? 1 + d->extra_votes : most;
+    }
+    return most > total / 2;
+}
+
+bool keyspace_needs_spares(const struct keyspace *ks)
+{
+    const struct replication *was = &ks->replication, *is = &ks->asked;
+    if (is->options.count == 0 || ks->is_system || replication_factor_total(is) < 2)
+        return false;
+    for (size_t i = 0; i < was->dcs_count; i++)
+        if (was->dcs[i].factor == 1 && replication_factor_of_dc(is, was->dcs[i].dc) > 1)
+            return true;
+    return replication_factor_total(was) == 1 ||
+           (replication_has_lone_quorum(was) && !replication_has_lone_quorum(is));
+}
+
 bool replication_is_same(const struct replication *a, const struct replication *b)
 {
     if (a->class != b->class || a->factor != b->factor || a->dcs_count != b->dcs_count)

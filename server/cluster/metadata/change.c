@@ -176,6 +176,8 @@ static bool follows(struct changes *q, const struct change_plan *p)
             return false;
     if (p->changed_epoch != q->changed_epoch || p->count == 0)
         return false;
+    if (p->step == CHANGE_WAITING)
+        return q->step == CHANGE_COPY;
     if (p->step == CHANGE_COPY) {
         const struct change *place = change_of_keyspaces(q);
         return place == NULL || p->count == 1 || !is_in(p, place->id);
@@ -196,12 +198,14 @@ err_t changes_step(struct changes *q, const struct change_plan *p, uint64_t epoc
         rest(q);
         return OK;
     }
-    if (q->since_epoch == 0) {
-        q->since_epoch = epoch;
-        q->since_s = p->wall_s;
-    }
     for (uint8_t i = 0; i < q->count; i++)
         q->items[i].is_planned = false;
+    if (p->step == CHANGE_WAITING) {
+        rest(q);
+        return OK;
+    }
+    q->since_epoch = q->since_epoch ?: epoch;
+    q->since_s = q->since_s ?: p->wall_s;
     for (uint8_t i = 0; i < p->count; i++)
         find(q, p->ids[i])->is_planned = true;
     if (p->step == CHANGE_COPY)
@@ -248,6 +252,17 @@ void changes_take_over(struct changes *q, const struct changes *was, uint64_t ep
     q->since_epoch = was->since_epoch;
     q->since_s = was->since_s;
     q->passed = was->passed;
+}
+
+void changes_begin_alone(struct changes *q, uint64_t id, const struct changes *was, uint64_t epoch)
+{
+    for (uint8_t i = 0; i < q->count; i++)
+        q->items[i].is_planned = q->items[i].id == id;
+    q->step = CHANGE_COPY;
+    q->step_epoch = q->changed_epoch = epoch;
+    q->since_epoch = was->since_epoch ?: epoch;
+    q->since_s = was->since_s;
+    q->passed = (struct change_passed){0};
 }
 
 void changes_again(struct changes *q, uint64_t id, uint64_t epoch)
@@ -419,7 +434,7 @@ void change_plan_read(struct cur *c, struct change_plan *p)
     *p = (struct change_plan){.changed_epoch = cur_varint(c)};
     p->wall_s = cur_zigzag(c);
     uint64_t count = cur_varint(c);
-    if (!cur_ok(c) || step < CHANGE_COPY || step > CHANGE_DONE || count > CHANGES_MAX) {
+    if (!cur_ok(c) || step > CHANGE_DONE || count > CHANGES_MAX) {
         c->bad = true;
         return;
     }

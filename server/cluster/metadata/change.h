@@ -14,11 +14,16 @@
  * COPY   again, if a node that this repair needs is down. Data that was copied is kept.
  * DONE   The new replicas replace the old ones.
  *
+ * No purge advances while a plan is under way. A plan that has to wait for a member therefore does
+ * not begin, or goes back to waiting (the step WAITING), which discards what was copied.
+ *
  * A member that is to gain ranges, but has been down for a long time, is skipped (*passed over*).
  * The plan continues without it, and it is not yet a replica of those ranges (owed.h). A separate
  * change, CATCH_UP, waits until the member is back and then gives it the ranges in the usual way. A
- * member that is to give up ranges is skipped after a longer time, and loses them without taking
- * part.
+ * member that is to give up ranges is never skipped, because it may have the only copy of a write.
+ *
+ * While a keyspace needs spares (keyspace_needs_spares()), there is always a plan, so that they
+ * keep their copies. No node joins, leaves or moves meanwhile, because that would replace spares.
  *
  * These are pure functions of the queue: how an entry of the metadata log changes it, and which
  * nodes own tokens. server/control/control_moves.c decides what each step waits for. */
@@ -71,7 +76,8 @@ struct changes {
     /* Of the entry that brought the step; of the last entry that changed queue or step; of the
      * first COPY since which there has always been a plan. 0: none. */
     uint64_t step_epoch, changed_epoch, since_epoch;
-    /* The wall clock at that first COPY: no purge horizon that goes by the clock moves past it. */
+    /* The wall clock at that first COPY: no purge horizon that goes by the clock moves past it. It
+     * is 0 from changes_begin_alone() until the next step. */
     int64_t since_s;
     struct change_passed passed; /* by the plan */
 };
@@ -115,6 +121,11 @@ static inline bool change_is_voluntary(const struct change *c)
 {
     return c->kind == CHANGE_LEAVE || c->kind == CHANGE_MOVE;
 }
+/* True if a node that is a spare before the change may be none after it. */
+static inline bool change_replaces_spares(const struct change *c)
+{
+    return c->kind == CHANGE_JOIN || change_is_voluntary(c);
+}
 /* True if the member is neither joining nor leaving, and is not declared dead. It may be moving. */
 bool change_keeps_member(const struct changes *q, member_number member);
 /* Returns the tokens that a member has after the plan, given those that it has now. Their number
@@ -135,6 +146,9 @@ err_t changes_accept_loss(struct changes *q, uint64_t id, uint64_t epoch) MUST_U
  * the plan goes on from COPY, and what was copied since it began stays good. was: the queue of
  * before. */
 void changes_take_over(struct changes *q, const struct changes *was, uint64_t epoch);
+/* Makes that change the whole plan, in the step COPY. It goes on from the plan of `was`, if that
+ * queue had one, so what was copied since stays good. */
+void changes_begin_alone(struct changes *q, uint64_t id, const struct changes *was, uint64_t epoch);
 /* What a planned change is about has changed: the plan, if it is part of it, begins anew with
  * COPY. */
 void changes_again(struct changes *q, uint64_t id, uint64_t epoch);

@@ -234,6 +234,30 @@ err_t metadata_follow_schema(struct metadata_state *s, const struct schema *befo
     return err == OK ? OK : unfit(fail, "too many changes of membership wait");
 }
 
+bool metadata_needs_spares(const struct metadata_state *s)
+{
+    const struct keyspace *ks;
+    if (s->features < FEATURE_SPARES || !(s->schema->marks & SCHEMA_HAS_ASKED))
+        return false;
+    for (size_t i = 0; (ks = schema_next_keyspace(s->schema, &i));)
+        if (keyspace_needs_spares(ks))
+            return true;
+    return false;
+}
+
+void metadata_keep_spares(struct metadata_state *s, const struct changes *was)
+{
+    struct changes *q = &s->changes;
+    const struct change *place = change_of_keyspaces(q);
+    if (place == NULL || place->is_planned || !metadata_needs_spares(s))
+        return;
+    bool loses_them = q->step == CHANGE_WAITING;
+    for (uint8_t i = 0; i < q->count; i++)
+        loses_them |= q->items[i].is_planned && change_replaces_spares(&q->items[i]);
+    if (loses_them)
+        changes_begin_alone(q, place->id, was, s->epoch);
+}
+
 err_t metadata_apply_step(struct metadata_state *s, struct cur *c, struct fail *fail)
 {
     struct change_plan p;
@@ -241,6 +265,8 @@ err_t metadata_apply_step(struct metadata_state *s, struct cur *c, struct fail *
     change_plan_read(c, &p);
     if (p.passed.count && s->features < FEATURE_PASSED)
         return unfit(fail, "a member is passed over before that is possible");
+    if (p.step == CHANGE_WAITING && s->features < FEATURE_SPARES)
+        return unfit(fail, "a plan goes back to waiting before that is possible");
     for (uint8_t i = 0; i < p.passed.count; i++)
         if (metadata_state_member(s, p.passed.members[i]) == NULL)
             return unfit(fail, "nobody is passed over");

@@ -899,7 +899,7 @@ static void test_changes_go_on_apart(void **state)
                 &(struct change){.kind = CHANGE_LEAVE, .member = seen(c, 0, 3)->number});
     carry(c, 0);
     const struct metadata *m = c->nodes[0].control->metadata;
-    UNTIL(c, metadata_current(m)->changes.step == CHANGE_COPY, 10);
+    UNTIL(c, metadata_current(m)->changes.count, 10);
     assert_true(
         control_waits_for(c->nodes[0].control, &metadata_current(m)->changes.items[0], &absent));
     assert_int_equal(absent.number, seen(c, 0, 5)->number);
@@ -965,15 +965,25 @@ static void test_a_member_is_passed_over(void **state)
     }
 }
 
-/* One that would give up ranges is waited for ten times as long, and for ever where it may be all
- * of a quorum. ALTER KEYSPACE always waits for it. */
-static void test_who_gives_up_ranges_is_passed_over(void **state)
+static void finish_changes(struct cluster *c)
+{
+    const struct metadata *m = c->nodes[0].control->metadata;
+    for (int ms = 0; metadata_current(m)->changes.count; ms += 5) {
+        assert_true(ms < 60000);
+        do_parts(c);
+        step(c, 5000);
+    }
+}
+
+/* One that would give up ranges is waited for, by a change that has not begun and so stops no
+ * purge. */
+static void test_who_gives_up_ranges_is_waited_for(void **state)
 {
     (void)state;
     struct cluster *c = &cluster;
     for (int turn = 0; turn < 4; turn++) {
         int factor = turn % 2 ? 3 : 1;
-        bool joins = turn >= 2, goes_on = joins && factor == 3;
+        bool joins = turn >= 2;
         char text[200];
         begin_apart(c, 4, 20000);
         snprintf(text, sizeof text, "CREATE KEYSPACE k WITH replication = {'class': %s}",
@@ -1000,9 +1010,11 @@ static void test_who_gives_up_ranges_is_passed_over(void **state)
         for (int ms = 0; ms < 40000; ms += 5) {
             do_parts(c);
             step(c, 5000);
-            assert_true(ms > 15000 || metadata_current(m)->changes.count);
+            assert_int_equal(metadata_current(m)->changes.count, 1);
+            assert_int_equal(metadata_current(m)->changes.since_epoch, 0);
         }
-        assert_int_equal(metadata_current(m)->changes.count, !goes_on);
+        c->nodes[3].silent = false;
+        finish_changes(c);
         end(c);
     }
 }
@@ -1017,6 +1029,70 @@ static void leave(struct cluster *c, size_t node)
 static uint8_t step_of(const struct cluster *c)
 {
     return metadata_current(c->nodes[0].control->metadata)->changes.step;
+}
+
+/* A member that gives up ranges goes down during a join, and is then removed. */
+static void test_a_plan_goes_back_to_waiting(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 4);
+    assert_int_equal(change(c, 0, KEYSPACE), OK);
+    assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
+    const struct metadata *m = c->nodes[0].control->metadata;
+    c->nodes[0].control->options.pass_over_us = 2000000;
+    start(c, 4);
+    UNTIL(c, step_of(c) == CHANGE_COPY, 20);
+    c->nodes[3].silent = true;
+    UNTIL(c, step_of(c) == CHANGE_WAITING, 60);
+    assert_int_equal(metadata_current(m)->changes.count, 1);
+    assert_int_equal(c->nodes[0].control->view->changes.since_epoch, 0);
+    control_ask(c->nodes[0].control, c->now, METADATA_CHANGE,
+                &(struct change){.kind = CHANGE_REMOVE, .member = seen(c, 0, 3)->number});
+    carry(c, 0);
+    UNTIL(c, metadata_current(m)->changes.count == 2, 10);
+    finish_changes(c);
+    assert_int_equal(metadata_current(m)->members_count, 4);
+    end(c);
+}
+
+/* Spares keep their copies only while some plan is under way without a break. A join gives way to
+ * the new replication, and that gives way to the removal of a node for which it waits. */
+static void test_a_raise_from_one_replica_has_no_break(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 4);
+    assert_int_equal(change(c, 0,
+                            "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+                            "'replication_factor': 1}"),
+                     OK);
+    assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
+    const struct metadata *m = c->nodes[0].control->metadata;
+    start(c, 4);
+    UNTIL(c, step_of(c) == CHANGE_COPY, 20);
+    uint64_t since = metadata_current(m)->changes.since_epoch;
+    c->nodes[3].silent = true;
+    UNTIL(c, !seen(c, 0, 3)->up, 20);
+    assert_int_equal(change(c, 0,
+                            "ALTER KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+                            "'replication_factor': 3}"),
+                     OK);
+    assert_true(change_of_keyspaces(&metadata_current(m)->changes)->is_planned);
+    control_ask(c->nodes[0].control, c->now, METADATA_CHANGE,
+                &(struct change){
+                    .kind = CHANGE_REMOVE, .member = seen(c, 0, 3)->number, .loss_accepted = true});
+    carry(c, 0);
+    for (int ms = 0; metadata_needs_spares(metadata_current(m)); ms++) {
+        const struct changes *q = &metadata_current(m)->changes;
+        assert_true(ms < 60000 && q->since_epoch == since);
+        assert_true(q->items[0].kind == CHANGE_JOIN && !q->items[0].is_planned);
+        do_parts(c);
+        step(c, 1000);
+    }
+    finish_changes(c);
+    assert_int_equal(metadata_current(m)->members_count, 4);
+    end(c);
 }
 
 /* Those who were asked for first can do without one that is down, those who are asked for now
@@ -1692,7 +1768,9 @@ int main(void)
         cmocka_unit_test(test_who_leaves_stays_up_until_all_know),
         cmocka_unit_test(test_changes_go_on_apart),
         cmocka_unit_test(test_a_member_is_passed_over),
-        cmocka_unit_test(test_who_gives_up_ranges_is_passed_over),
+        cmocka_unit_test(test_who_gives_up_ranges_is_waited_for),
+        cmocka_unit_test(test_a_plan_goes_back_to_waiting),
+        cmocka_unit_test(test_a_raise_from_one_replica_has_no_break),
         cmocka_unit_test(test_who_is_passed_over_is_needed_after_all),
         cmocka_unit_test(test_one_set_counts_again),
         cmocka_unit_test(test_who_stays_away_joins_no_more),

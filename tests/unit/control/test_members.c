@@ -440,7 +440,7 @@ static void test_many_join(void **state)
     report("twenty begin to join");
     /* One that gives up ranges to some of them goes down. */
     uint32_t giver = 2 * DCS;
-    while (!moves_gives_up(w.control->view->next, (member_number)(giver + 1)))
+    while (moves_may_pass_over(w.control->view->next, &(member_number){giver + 1}, 1))
         giver++;
     w.others[giver].is_silent = true;
     gossip_unreached(w.control->gossip, w.now, address_of(giver));

@@ -94,6 +94,7 @@ void cluster_set_up(struct cluster *c, uint32_t up)
     }
     struct view_input in = {.epoch = ++c->epoch,
                             .schema = c->schema,
+                            .features = FEATURES_KNOWN,
                             .self = c->members[0].host_id,
                             .members = c->members,
                             .tokens = tokens,

@@ -102,17 +102,19 @@ static void test_passed_over(void **state)
     static const char *const replications[] = {"SimpleStrategy replication_factor 1",
                                                "SimpleStrategy replication_factor 2",
                                                "SimpleStrategy replication_factor 3"};
-    static const member_number absent[] = {4};
+    static const struct token next[] = {{1000}, {2000}, {1500}, {4000}};
     for (int factor = 1; factor < 4; factor++) {
         struct cluster c;
+        member_number absent = factor == 1 ? 4 : 1; /* it gains a range, and gives up none */
         begin(&c, replications[factor - 1]);
-        cluster_set_up(&c, 007);
-        assert_int_equal(moves_may_pass_over(c.env.view, absent, 1), factor == 3);
+        c.next_tokens = next;
+        cluster_set_up(&c, 017 & ~(1u << (absent - 1)));
+        assert_int_equal(moves_may_pass_over(c.env.view, &absent, 1), factor == 3);
         cluster_free(&c);
     }
 }
 
-/* A replica that ALTER KEYSPACE removes may have the only copy of a write at ONE. */
+/* A replica that gives up a range may have the only copy of a write at ONE. */
 static void test_removed_replica_is_waited_for(void **state)
 {
     (void)state;
@@ -120,15 +122,13 @@ static void test_removed_replica_is_waited_for(void **state)
     struct cluster c;
     begin(&c, "SimpleStrategy replication_factor 3");
     cluster_set_up(&c, 013);
-    assert_true(moves_gives_up(c.env.view, absent[0]));
-    assert_true(moves_may_pass_over(c.env.view, absent, 1));
+    assert_false(moves_may_pass_over(c.env.view, absent, 1));
     struct keyspace *ks = schema_keyspace(c.schema, bytes_str("ks"));
     ks->asked = ks->replication;
     ks->asked.factor = 2;
     c.next_tokens = c.tokens;
     c.places = true;
     cluster_set_up(&c, 013);
-    assert_true(moves_gives_up(c.env.view, absent[0]));
     assert_false(moves_may_pass_over(c.env.view, absent, 1));
     cluster_free(&c);
 }
