@@ -280,6 +280,8 @@ static void serve(struct http_connection *http)
     struct call *call = c->call = call_new(&c->caller, &m->body);
     call->endpoint = arena_dup(&call->arena, http_header(m, HEADER_HOST));
     call->invocation_id = http_header(m, HEADER_INVOCATION_ID);
+    if (call->invocation_id.n == 0)
+        call->invocation_id = http_header(m, HEADER_PHP_INVOCATION_ID);
     err_t err = authenticate(&c->credentials, m, call);
     if (err == OK) {
         c->is_authenticated = true;

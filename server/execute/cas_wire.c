@@ -397,14 +397,8 @@ bool cas_put_outcome(struct buf *out, const struct message_cas *c, err_t err)
     if (err == ERR_TIMED_OUT || (err != OK && c->stage != CAS_NOTHING_DONE)) {
         buf_u8(out, OUTCOME_LATE);
         buf_u8(out, (uint8_t)c->stage);
-        const struct item_step *steps;
-        bool has_rows = c->stage == CAS_COMMIT_LATE && c->run && items_steps(c->run, &steps);
-        if (c->contentions || has_rows)
+        if (c->contentions)
             buf_be16(out, c->contentions);
-        if (has_rows) {
-            buf_be32(out, v->rows_count);
-            buf_put_bytes(out, buf_bytes(&v->rows));
-        }
         return true;
     }
     if (err == ERR_INVALID && c->fail.err == err) {
@@ -446,9 +440,6 @@ err_t cas_take_outcome(struct bytes b, struct message_cas *c)
     case OUTCOME_LATE:
         stage = cur_u8(&in);
         c->contentions = cur_left(&in) ? cur_be16(&in) : 0;
-        v->rows_count = cur_left(&in) ? cur_be32(&in) : 0;
-        v->rows = buf_in(&c->answer);
-        buf_put_bytes(&v->rows, cur_take(&in, cur_left(&in)));
         if (!cur_ok(&in) || stage > CAS_COMMIT_LATE)
             return ERR_CORRUPT;
         c->stage = (enum cas_stage)stage;

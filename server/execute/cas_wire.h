@@ -16,8 +16,7 @@
  *               export has 128 | its enum item_import as its kind, and itself as its parameters
  *   value     = 0: null, 1: unset, or its length + 2 as a varint and its bytes
  *   outcome   = 0, answer
- *             | 1 (late), stage u8 and, if there were any or more follows, contentions be16;
- *               of items whose write is decided, also rows be32 and the rows
+ *             | 1 (late), stage u8 and, if there were any, contentions be16; the rest is ignored
  *             | 2 (invalid), the text
  *             | 3, warnings lstr (each a be32 and that many bytes), answer
  *             | 4, error u8 (0: of a function, 1: size of a read, 2: tombstones), text lstr,

@@ -18,7 +18,7 @@ enum { ROWLESS_LOOKS = 32 };
 /* DynamoDB's API has no error for a write that is decided, but not yet on a quorum. Such a write is
  * answered as done, once the replicas have had the time to finish it by themselves
  * (server/paxos/leftovers.h). Its shard may learn that it is decided only at the deadline. */
-enum { DECIDED_WAIT_US = 3 * 1000 * 1000, OUTCOME_WAIT_US = 500 * 1000 };
+enum { OUTCOME_WAIT_US = 500 * 1000 };
 
 /* --- Levels ----------------------------------------------------------------------------------- */
 
@@ -51,7 +51,7 @@ static err_t check_replicas(const struct message_cas *c, const struct replicas *
             voters |= UINT32_C(1) << i;
     int32_t needed = __builtin_popcount(voters) / 2 + 1, alive = __builtin_popcount(voters & up);
     /* While the range moves a majority of each set will do, though it is none of both together. */
-    if (alive < needed && !(all->before != all->after && level_reached(c->serial, all, up, false)))
+    if (alive < needed && !(replicas_are_changing(all) && level_reached(c->serial, all, up, false)))
         return outcome_unavailable(c->serial, all->ks, BYTES_NULL, needed, alive, fail);
     return level_check(c->commit, all, up, true, fail);
 }
@@ -85,7 +85,7 @@ static err_t check_partition(struct request *r, const struct transaction_partiti
     if (t->is_deleting && transaction_may_write(r->cas->run))
         return items_refuse_deleting(t, &r->fail);
     TRY(check_kinds(r->cas, t->ks, &r->fail));
-    replicas_of(&r->host->coord, t->ks, p->token, &all);
+    replicas_with_spares(&r->host->coord, t->ks, p->token, &all);
     return check_replicas(r->cas, &all, &r->fail);
 }
 
@@ -258,7 +258,7 @@ err_t execute_barrier(struct request *r, const struct read_command *c)
     struct replicas all;
     new_look(r, c);
     ask_for_rows(r, c);
-    replicas_of(&r->host->coord, c->table->ks, r->cas->token, &all);
+    replicas_with_spares(&r->host->coord, c->table->ks, r->cas->token, &all);
     TRY(check_replicas(r->cas, &all, &r->fail));
     send(r);
     return OK;
@@ -543,11 +543,6 @@ void execute_cas_reply(struct request *r, struct message *m)
             execute_fail(r, checks_tell(r, take_failure(r, err)));
         return;
     }
-    if (r->cas_kind == CAS_OF_ITEMS && m->err == ERR_TIMED_OUT && !r->answered &&
-        r->cas->stage == CAS_COMMIT_LATE && r->cas->verdict.rows_count) {
-        r->deadline.us = r->host->now.mono.us + DECIDED_WAIT_US;
-        return;
-    }
     if (m->err == OK) {
         respond(r);
     } else if (!r->answered) {
@@ -566,10 +561,7 @@ bool execute_cas_waits(struct request *r)
 
 void execute_cas_timeout(struct request *r)
 {
-    if (r->cas_kind == CAS_OF_ITEMS && r->refs == 0)
-        respond(r);
-    else
-        request_fail(r, tell_late(r, CAS_UNKNOWN, 0));
+    request_fail(r, tell_late(r, CAS_UNKNOWN, 0));
 }
 
 void execute_cas_end(struct request *r)

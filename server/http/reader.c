@@ -52,6 +52,7 @@ static const struct bytes header_names[HEADERS] = {
     [HEADER_AMZ_DATE] = NAME("x-amz-date"),
     [HEADER_AMZ_TARGET] = NAME("x-amz-target"),
     [HEADER_INVOCATION_ID] = NAME("amz-sdk-invocation-id"),
+    [HEADER_PHP_INVOCATION_ID] = NAME("aws-sdk-invocation-id"),
 #undef NAME
 };
 

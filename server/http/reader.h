@@ -31,6 +31,7 @@ enum http_header {
     HEADER_AMZ_DATE,
     HEADER_AMZ_TARGET,
     HEADER_INVOCATION_ID,
+    HEADER_PHP_INVOCATION_ID,
     HEADERS
 };
 

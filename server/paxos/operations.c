@@ -79,10 +79,14 @@ static err_t read_rows(struct operations *o, const struct read_command *c, uint3
 static err_t recall(struct operations *o, struct message_cas *c, uint64_t *seq, bool *is_found_out)
 {
     const struct schema *schema = o->shard->host.schema;
-    struct read_command command = receipt_command(schema, c->token, &c->receipt, &c->answer);
+    struct read_command reads[RECEIPT_PLACES];
     struct buf found = buf_in(&c->answer);
-    TRY(read_rows(o, &command, 1, seq));
-    TRY(receipt_put_found(&found, &c->receipt, buf_bytes(&o->rows.chunk)));
+    size_t count =
+        receipt_commands(schema, c->table->keyspace, c->token, &c->receipt, &c->answer, reads);
+    for (size_t i = 0; i < count; i++) {
+        TRY(read_rows(o, &reads[i], 1, seq));
+        TRY(receipt_put_found(&found, &c->receipt, buf_bytes(&o->rows.chunk)));
+    }
     *is_found_out = receipt_recall(schema, c, buf_bytes(&found), BYTES_NULL);
     return OK;
 }
@@ -94,7 +98,7 @@ static bool has_records_apart(const struct operations *o, const struct message_c
     struct replicas all;
     if (view_is_alone(e->view) || c->verdict.logged_count == 0)
         return false;
-    replicas_of(e, c->table->ks, c->token, &all);
+    replicas_with_spares(e, c->table->ks, c->token, &all);
     return replicas_lack_attached(&all, c->token, c->verdict.mutation.bytes);
 }
 
@@ -216,7 +220,7 @@ static bool try_operation(struct operations *o, struct message_cas *c)
     }
     if (view_is_alone(e->view))
         return try_here(o, c);
-    replicas_of(e, c->table->ks, c->token, &all);
+    replicas_with_spares(e, c->table->ks, c->token, &all);
     const struct member *sole = cas_sole_replica(&all);
     if (sole && sole == view_self(all.view))
         return try_here(o, c);

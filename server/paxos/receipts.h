@@ -2,9 +2,11 @@
  * all its attempts with one id (message_cas.receipt). An operation that writes also writes its
  * answer under that id, and one that finds a receipt gives that answer and writes nothing.
  *
- * A receipt is a row of the replica's own system.paxos, which is not repaired and expires. It is
- * attached to the mutation (cql/data/attached.h), so it is decided and written with it. A majority
- * has therefore written it before any later decision, and the next PREPARE finds it.
+ * A receipt is a row of the keyspace's table of request tokens, with the token of its partition. So
+ * it is streamed and repaired with its range, until it expires. It is attached to the mutation
+ * (cql/data/attached.h), so it is decided and written with it. A majority has therefore written it
+ * before any later decision, and the next PREPARE finds it. Until the feature SPARES is in force,
+ * receipts are written to each replica's own system.paxos.
  *
  *   ids   = 16 bytes *
  *   found = (id 16 bytes, answer lstr) * */
@@ -13,10 +15,11 @@
 
 #include "server/execute/cas.h"
 
-/* Returns the command that reads a receipt of a partition with that token. */
-struct read_command receipt_command(const struct schema *s, struct token token,
-                                    const struct uuid *id, struct arena *a);
-/* Appends what that command has read to a list `found`. Returns ERR_CORRUPT. */
+/* Makes the commands that read a receipt of a partition with that token, and returns how many. */
+enum { RECEIPT_PLACES = 2 };
+size_t receipt_commands(const struct schema *s, struct bytes keyspace, struct token token,
+                        const struct uuid *id, struct arena *a, struct read_command *out);
+/* Appends what such a command has read to a list `found`. Returns ERR_CORRUPT. */
 err_t receipt_put_found(struct buf *found, const struct uuid *id, struct bytes rows) MUST_USE;
 
 /* If the operation has a receipt in `found`, or in a list of attached mutations, this makes that

@@ -576,9 +576,13 @@ static err_t read_receipts(struct vote *x, struct round_reply *r)
         struct uuid id;
         struct bytes rows;
         memcpy(id.b, x->ask.receipts.p + at, sizeof id.b);
-        TRY(read_rows(x, receipt_command(v->shard->host.schema, x->ask.token, &id, &v->arena),
-                      ASK_ROWS_BYTES_MAX, &rows));
-        TRY(receipt_put_found(&found, &id, rows));
+        struct read_command reads[RECEIPT_PLACES];
+        size_t count = receipt_commands(v->shard->host.schema, x->rounds->keyspace, x->ask.token,
+                                        &id, &v->arena, reads);
+        for (size_t i = 0; i < count; i++) {
+            TRY(read_rows(x, reads[i], ASK_ROWS_BYTES_MAX, &rows));
+            TRY(receipt_put_found(&found, &id, rows));
+        }
     }
     r->receipts = buf_bytes(&found);
     return OK;
@@ -836,7 +840,7 @@ static err_t find_tables(struct vote *x, const struct message *m)
         x->rounds = rounds_of(h->schema, x->table->keyspace);
     if (x->rounds == NULL || !table_is_rounds(x->rounds))
         return ERR_NOT_FOUND;
-    replicas_of(&h->coord, x->rounds->ks, x->ask.token, &all);
+    replicas_with_spares(&h->coord, x->rounds->ks, x->ask.token, &all);
     if (replicas_refuse(&all, m->epoch, &x->rounds->id))
         return ERR_STALE_EPOCH;
     if (x->ask.what == ROUND_COMMIT &&

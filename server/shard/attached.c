@@ -24,7 +24,7 @@ static void find_standing(const struct shard *s, const struct mutation *m, struc
     x->is_passing = false;
     x->all.count = 0;
     if (t)
-        replicas_of(e, t->ks, m->token, &x->all);
+        replicas_with_spares(e, t->ks, m->token, &x->all);
     for (uint16_t i = 0; i < x->all.count; i++) {
         if (x->all.nodes[i] != e->view->self)
             continue;
@@ -116,7 +116,7 @@ struct bytes shard_place_attached(struct shard *s, struct bytes mutation)
     }
     for (const uint8_t *at = c.p; attached_next(&c, &bytes, &rows); at = c.p) {
         const struct table *t = schema_table_by_id(s->host.schema, &rows.table_id);
-        if (t && table_is_local(t)) /* each replica has its own, as of a receipt */
+        if (t && t->kind != TABLE_KIND_CHANGE_LOG) /* a receipt has the token of its write */
             continue;
         find_standing(s, &rows, &x);
         bool is_owed = is_all_owed || x.is_passing;

@@ -126,15 +126,16 @@ def test_a_live_reader_gets_writes_that_are_decided_late(make_cluster):
         column(items_of(db.scan, TableName=table, ConsistentRead=True), 'p')), 60)
 
 
-@pytest.mark.parametrize('count', [1, 3])
-def test_a_retry_of_an_sdk_gets_the_first_answer(make_cluster, count):
+@pytest.mark.parametrize('count, header', [(1, 'aws-sdk-invocation-id'),
+                                           (3, 'amz-sdk-invocation-id')])
+def test_a_retry_of_an_sdk_gets_the_first_answer(make_cluster, count, header):
     cluster = make_cluster({'dc1': count}, *SETTINGS)
     table = create(clients_of(cluster)[0], **STREAM)
 
     def invoke(node, invocation, operation, **parameters):
         def name(request, **_):
             del request.headers['amz-sdk-invocation-id']
-            request.headers['amz-sdk-invocation-id'] = invocation
+            request.headers[header] = invocation
         db = dynamo.client(url_of(node))
         db.meta.events.register('before-send', name)
         return getattr(db, operation)(TableName=table, **parameters)
