@@ -38,7 +38,8 @@ set(wraps store_tree_stream coord_write_reply commitlog_sync store_synced_seq co
     shard_own_change timestamps_next restore_items_prepare_copy restore_items_check_target
     item_stream_begin items_drop_table
     call_fail_as call_select item_action_read item_load_scalar item_pick_of execute_items
-    shard_iterator_read streams_at leftovers_expect leftovers_pin receipt_recall seals_earliest)
+    shard_iterator_read streams_at leftovers_expect leftovers_pin receipt_recall receipt_attach
+    seals_earliest)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})
 # For check_corrections.c, and the bugs of the level merged with its runs.
@@ -49,6 +50,8 @@ list(APPEND wraps stretch_memory_note_write stretches_compare)
 # For sim_stream.c, sim_situations.c and deletion_expiry.c.
 list(APPEND wraps store_take_piece store_take_mutation batch_replay_note_stored result_diff
     store_sums_ask)
+# For check_copies.c.
+list(APPEND wraps coord_write_err electorate_is_written replicas_add_spares)
 # For sim_files.c.
 list(APPEND wraps readdir closedir)
 # For plant_queries.c.
@@ -116,6 +119,8 @@ simulate(sim_restarted_rounds quick --until ROUNDS_OUTDATED ${aimed} --datacente
 simulate(sim_cidr_drain quick --until CHANGE_DRAINED ${aimed} --no-datacenters --registers --cidrs
     --kills)
 simulate(sim_repaired_votes quick --until VOTE_REPAIRED ${aimed} --no-datacenters --cas --repairs --kills)
+simulate(sim_spares quick --until SPARE_COUNTS ${aimed} --no-datacenters --rows --cas --counters
+    --replication --kills)
 # Only in about half of such seeds does the limit depend on the repair's sweep. The first is one.
 simulate(sim_ttl_limit_with_runs quick --until TTL_LIMIT_SWEEPS --seed 5 --seeds 40 --deletions --runs
     --no-datacenters --source hint --cause ttl_limit)

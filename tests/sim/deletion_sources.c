@@ -194,14 +194,15 @@ static void set_replication(struct hunt *h, uint32_t factor)
     operator_await_changes(h->sim);
 }
 
-/* The profile's ring never changes, so ALTER KEYSPACE stands in for a bootstrap. Only a bootstrap
- * goes on without a node that has to give up ranges. */
-static bool acts_as_bootstrap;
+/* A bootstrap of an earlier release went on without a node that had to give up ranges, which may
+ * still have their rows. The profile's ring never changes, so ALTER KEYSPACE stands in for it. */
+static bool acts_as_earlier_release;
 
 WRAPS(moves_may_pass_over);
 bool __wrap_moves_may_pass_over(const struct view *both, const member_number *members, size_t count)
 {
-    return acts_as_bootstrap || __real_moves_may_pass_over(both, members, count);
+    return acts_as_earlier_release || plant_is(PLANT_GIVER_SKIPPED) ||
+           __real_moves_may_pass_over(both, members, count);
 }
 
 /* A running node would empty the range at once. */
@@ -210,9 +211,9 @@ static void give_up_range(struct hunt *h)
     uint32_t staying = hunt_replicas(h, 0);
     set_replication(h, FACTOR + 1);
     write_and_stop(h, hunt_replicas(h, 0) & ~staying);
-    acts_as_bootstrap = true;
+    acts_as_earlier_release = true;
     set_replication(h, FACTOR);
-    acts_as_bootstrap = false;
+    acts_as_earlier_release = false;
     h->was_seen = false;
     start_holder(h);
 }

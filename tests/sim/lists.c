@@ -58,6 +58,20 @@ void lists_glimpse(struct sim *s, struct lists *l, struct bytes value)
         l->ops[number_at(s, l, value, i)].was_glimpsed = true;
 }
 
+void lists_check_acknowledged(struct sim *s, const struct lists *l, int list, struct bytes value,
+                              int64_t start_us)
+{
+    bool is_there[LISTS_OPS_MAX + 1] = {0};
+    for (int32_t i = 0; i < length_of(value); i++)
+        is_there[number_at(s, l, value, i)] = true;
+    for (int32_t i = 1; i <= l->count; i++) {
+        const struct list_op *x = &l->ops[i];
+        if (x->outcome == LIST_DONE && x->end_us < start_us && x->writes >> list & 1 &&
+            !is_there[i])
+            sim_fail(s, "lists: a consistent read of %d lacks %d, which was acknowledged", list, i);
+    }
+}
+
 static void check_all_are_whole(struct sim *s, struct lists *l)
 {
     for (int k = 0; k < LISTS; k++) {

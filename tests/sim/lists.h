@@ -31,6 +31,9 @@ void lists_answer(struct sim *s, struct lists *l, const struct sim_op *op,
 void lists_fail(struct lists *l, const struct sim_op *op, bool is_refused, int64_t end_us);
 /* A plain read has shown that list: it may lack anything, but what it has stays. */
 void lists_glimpse(struct sim *s, struct lists *l, struct bytes value);
+/* A read that began at start_us has shown that list: it must have all that was acknowledged. */
+void lists_check_acknowledged(struct sim *s, const struct lists *l, int list, struct bytes value,
+                              int64_t start_us);
 /* The last operation has read all lists. */
 void lists_judge(struct sim *s, struct lists *l);
 

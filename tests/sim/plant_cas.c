@@ -1,7 +1,9 @@
 /* Planted bugs of votes on conditional updates: see plant.c. */
 #include "server/paxos/deputy.h"
+#include "server/paxos/electorate.h"
 #include "server/paxos/first_votes.h"
 #include "server/paxos/state.h"
+#include "tests/sim/check_copies.h"
 #include "tests/sim/sim.h"
 #include "tests/wrap.h"
 
@@ -69,4 +71,15 @@ void __wrap_first_votes_note(struct first_votes *f, const struct table *rounds)
 {
     if (!plant_is(PLANT_FIRST_VOTES_UNNOTED))
         __real_first_votes_note(f, rounds);
+}
+
+WRAPS(electorate_is_written);
+bool __wrap_electorate_is_written(const struct electorate *e, uint32_t replicas)
+{
+    if (plant_is(PLANT_DECIDED_AS_WRITTEN))
+        return true;
+    bool is_written = __real_electorate_is_written(e, replicas);
+    if (is_written)
+        check_copies(e->asker->commit, &e->all, replicas);
+    return is_written;
 }

@@ -14,9 +14,6 @@ WRAPS(call_fail_as);
 err_t __wrap_call_fail_as(struct call *c, const struct request *r)
 {
     err_t err = __real_call_fail_as(c, r);
-    /* A write that is known to be decided gets no error, unless its table is gone. */
-    ensure(r->cas == NULL || r->refs || r->cas->stage != CAS_COMMIT_LATE ||
-           (c->error == API_NOT_FOUND && !r->is_batch));
     if (plant_is(PLANT_UNKNOWN_AS_REFUSED) && c->error == API_INTERNAL)
         c->error = API_UNAVAILABLE;
     return err;
@@ -48,6 +45,17 @@ bool __wrap_receipt_recall(const struct schema *s, struct message_cas *c, struct
                            struct bytes attached)
 {
     return !plant_is(PLANT_RECEIPT_IGNORED) && __real_receipt_recall(s, c, found, attached);
+}
+
+/* It goes to the replica's own table, as before the feature. */
+WRAPS(receipt_attach);
+void __wrap_receipt_attach(const struct execute_host *h, struct message_cas *c)
+{
+    uint32_t features = h->coord.view->features;
+    if (plant_is(PLANT_RECEIPT_STAYS))
+        h->coord.view->features = FEATURE_SPARES - 1;
+    __real_receipt_attach(h, c);
+    h->coord.view->features = features;
 }
 
 /* --- Streams ---------------------------------------------------------------------------------- */

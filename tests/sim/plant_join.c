@@ -104,3 +104,12 @@ void __wrap_hint_put(struct buf *out, const struct table *hints, const struct hi
         useless.mutation = bytes_str("");
     __real_hint_put(out, hints, &useless, a);
 }
+
+/* --- A raised replication has no spares ------------------------------------------------------- */
+
+WRAPS(replicas_add_spares);
+void __wrap_replicas_add_spares(struct replicas *all, struct token token, uint16_t cl)
+{
+    if (!plant_is(PLANT_NO_SPARES))
+        __real_replicas_add_spares(all, token, cl);
+}

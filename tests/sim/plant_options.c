@@ -299,6 +299,30 @@ static void join_single_replicas(struct sim_options *o)
     set_load(o, 4, 500, 8);
 }
 
+/* The replication goes from one replica to three and back. */
+static void raise_from_one(struct sim_options *o)
+{
+    make_small(o, 3);
+    o->factor[0] = 1;
+    o->every_us[MIX_REPLICATION] = 1000000;
+    set_load(o, 8, 1200, 12);
+}
+
+/* Nodes are cut off for long during a join, and go on with writes of which nobody keeps hints. */
+static void join_while_cut_off(struct sim_options *o)
+{
+    make_small(o, 4);
+    o->late_nodes = 1;
+    o->late_us = 15000000;
+    o->hints = o->read_repair = false;
+    o->pass_over_us = 1000000;
+    o->plots = true;
+    o->write_level = CL_ONE;
+    o->read_level = CL_ALL;
+    o->every_us[MIX_PARTITIONS] = 5000000;
+    set_load(o, 8, 500, 40);
+}
+
 /* Clients write throughout a join, in which changes and their log rows have different replicas. */
 static void join_under_load(struct sim_options *o)
 {
@@ -652,6 +676,10 @@ void plant_options(struct sim_options *o)
         [PLANT_COPY_FALLS_BEHIND] = flush_during_jobs,
         [PLANT_SWEEP_VOIDS_NEWER] = flush_during_sweeps,
         [PLANT_COPIED_IN_PART] = join_single_replicas,
+        [PLANT_GIVER_SKIPPED] = join_while_cut_off,
+        [PLANT_NO_SPARES] = raise_from_one,
+        [PLANT_RECEIPT_STAYS] = join_single_replicas,
+        [PLANT_DECIDED_AS_WRITTEN] = leave_proposals_open,
         [PLANT_JOIN_UNSYNCED] = join_single_replicas,
         [PLANT_LOG_ROWS_STRANDED] = join_with_lost_writes,
         [PLANT_LOG_NOT_AWAITED] = join_under_load,
@@ -698,6 +726,7 @@ void plant_options(struct sim_options *o)
     static void (*const aims[SITUATION_COUNT])(struct sim_options *o) = {
         [SITUATION_PIECE_OVERFLOWS] = stream_large_partitions,
         [SITUATION_MIXED_COPY_FILLS] = stream_large_partitions,
+        [SITUATION_SPARE_COUNTS] = raise_from_one,
         [SITUATION_BATCH_URGENT] = outdate_hints,
         [SITUATION_ROUNDS_OUTDATED] = move_far,
         [SITUATION_CHANGE_DRAINED] = kill_during_changes,

@@ -70,6 +70,9 @@ void sim_workloads_draw(struct sim *s)
             share = 30 * SHARE_MAX;
         if (*w == &workload_ended_streams && plant_is_sought(PLANT_DROP_UNSETTLED))
             share = 30 * SHARE_MAX;
+        if (*w == &workload_item_lists &&
+            (plant_is_sought(PLANT_RECEIPT_STAYS) || plant_is_sought(PLANT_DECIDED_AS_WRITTEN)))
+            share = 30 * SHARE_MAX;
         s->shares[s->workloads_count] = (*w)->next ? share : 0;
         s->workloads[s->workloads_count++] = *w;
     }

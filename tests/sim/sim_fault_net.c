@@ -156,9 +156,16 @@ int64_t strike_partition(struct sim *s)
     const struct sim_options *o = &s->options;
     if (plant_is_sought(PLANT_UNKNOWN_AS_REFUSED))
         return cut_rounds(s, LOSS_FROM_ACCEPT);
-    if (plant_is_sought(PLANT_DROP_UNSETTLED))
+    if (plant_is_sought(PLANT_DROP_UNSETTLED) || plant_is_sought(PLANT_DECIDED_AS_WRITTEN))
         return cut_rounds(s, LOSS_FROM_COMMIT);
     struct sim_node *one = sim_draw_node(s);
+    /* For so long that a join would go on without it, if it could. */
+    if (sim_has(s, MIX(JOINS)) && sim_chance(&s->faults, o->plots ? 100 : 10)) {
+        int64_t long_us = sim_between(&s->faults, 20000000, 30000000);
+        coverage_happen(MIX(PARTITIONS));
+        sim_cut_off(one, long_us);
+        return long_us;
+    }
     uint64_t kind = sim_has(s, MIX(MINORITY)) ? 0 : prng_below(&s->faults, 3);
     int64_t us = sim_between(&s->faults, 50000, 8000000);
     bool there = sim_chance(&s->faults, 80), back = !there || sim_chance(&s->faults, 60);

@@ -305,9 +305,10 @@ void attempts_end_transaction(struct sim *s, struct attempts *x, struct sim_op *
 
 void attempts_invoke(struct sim *s, struct attempts *x, struct sim_op *op)
 {
-    /* Receipts stay on the replicas that wrote them. */
-    mix_set forgets = mix_of_kind(KIND_MEMBERS) | MIX(DAMAGE) | MIX(LOST_FILES);
-    op->is_invocation = x->has_token = !sim_has(s, forgets) && sim_chance(&s->work, 75);
+    /* Those from before the upgrade stay on the replicas that wrote them. */
+    bool forgets = sim_has(s, MIX(UPGRADE)) &&
+                   sim_has(s, mix_of_kind(KIND_MEMBERS) | MIX(DAMAGE) | MIX(LOST_FILES));
+    op->is_invocation = x->has_token = !forgets && sim_chance(&s->work, 75);
 }
 
 bool attempts_note(struct sim *s, struct attempts *x, struct sim_op *op, const struct sim_answer *a)
@@ -330,5 +331,8 @@ bool attempts_note(struct sim *s, struct attempts *x, struct sim_op *op, const s
     bool retries = x->has_token && x->count < ATTEMPTS_MAX && !is_rejected &&
                    sim_chance(&s->work, x->outcome == ATTEMPTS_DONE ? 25 : 85);
     op->elsewhere = retries && sim_chance(&s->work, 70);
+    /* The replicas may be others by then. */
+    if (retries && sim_has(s, mix_of_kind(KIND_MEMBERS)) && sim_chance(&s->work, 30))
+        op->not_before_us = s->now_us + sim_between(&s->work, 0, 3000000);
     return retries;
 }

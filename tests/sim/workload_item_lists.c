@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { GET, LOOK, GET_MANY, APPEND, APPEND_MANY };
+enum { GET, LOOK, SEARCH, GET_MANY, APPEND, APPEND_MANY };
 
 /* A node may go on with a request for so long after the connection is lost. */
 #define LEADS_US (INT64_C(5) * 1000 * 1000)
@@ -102,6 +102,27 @@ static void ask_append_many(struct sim *s, struct sim_op *op, uint32_t reads, ui
     attempts_end_transaction(s, &r->attempts, op);
 }
 
+/* A consistent Query or Scan, which need not see a write that is still under way. */
+static void ask_search(struct sim_op *op, int list)
+{
+    op->kind = SEARCH;
+    op->a = list;
+    op->b = 0;
+    if (list >= 2)
+        sim_op_say(op,
+                   ITEMS_API("Query") "{'TableName':'lists-1','ConsistentRead':true,"
+                                      "'KeyConditionExpression':'p = :p AND s = :s',"
+                                      "'ExpressionAttributeValues':{':p':{'N':'2'},"
+                                      "':s':{'S':'%d'}}}",
+                   list);
+    else
+        sim_op_say(op,
+                   "%s{'TableName':'lists-0','ConsistentRead':true,'%sExpression':'p = :p',"
+                   "'ExpressionAttributeValues':{':p':{'N':'%d'}}}",
+                   list ? ITEMS_API("Scan") : ITEMS_API("Query"), list ? "Filter" : "KeyCondition",
+                   list);
+}
+
 static bool next(struct sim *s, struct sim_op *op)
 {
     struct lists *l = &model(s)->lists;
@@ -121,8 +142,10 @@ static bool next(struct sim *s, struct sim_op *op)
         say_action(op, list, true, -1);
         sim_op_say(op, "}");
         attempts_invoke(s, &model(s)->requests[op->b].attempts, op);
-    } else if (dice < 80) {
+    } else if (dice < 75) {
         ask_get_many(s, op, some);
+    } else if (dice < 85) {
+        ask_search(op, list);
     } else {
         op->kind = dice < 95 ? GET : LOOK;
         op->level = op->kind == GET ? CL_SERIAL : CL_LOCAL_QUORUM;
@@ -174,12 +197,16 @@ static void take_lists(struct sim *s, struct sim_op *op, const struct json *body
     if (op->kind == GET_MANY)
         json_each(e, json_get(body, "Responses")) values[count++] =
             list_of_item(json_get(e, "Item"), a);
+    else if (op->kind == SEARCH)
+        json_each(e, json_get(body, "Items")) values[0] = list_of_item(e, a);
     else if (op->kind != APPEND_MANY)
         values[0] = list_of_item(json_get(body, op->kind == APPEND ? "Attributes" : "Item"), a);
     for (int i = 0; op->kind == APPEND_MANY && i < LISTS; i++)
         if (m->lists.ops[op->b].reads >> i & 1)
             values[count++] = list_of_numbers(m->lists.known[i], r->lengths[i], a);
-    if (op->kind == LOOK)
+    if (op->kind == SEARCH)
+        lists_check_acknowledged(s, &m->lists, (int)op->a, values[0], op->start_us);
+    if (op->b == 0)
         lists_glimpse(s, &m->lists, values[0]);
     else
         lists_answer(s, &m->lists, &(struct sim_op){.b = op->b, .start_us = r->attempts.start_us},
@@ -192,7 +219,7 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
     struct model *m = model(s);
     struct request_of_lists *r = &m->requests[op->b];
     struct attempts *x = &r->attempts;
-    if (op->kind == LOOK) /* these share the number 0 */
+    if (op->b == 0) /* plain reads and searches share this number */
         *x = (struct attempts){0};
     bool was_done = x->outcome == ATTEMPTS_DONE, retries = attempts_note(s, x, op, a);
     struct arena arena;
@@ -200,7 +227,7 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
     r->was_lost |= a->lost;
     if (x->outcome == ATTEMPTS_DONE && !was_done)
         take_lists(s, op, a->json, &arena);
-    else if (!was_done && op->kind != LOOK)
+    else if (!was_done && op->b)
         lists_fail(&m->lists, &(struct sim_op){.b = op->b, .start_us = x->start_us},
                    x->outcome != ATTEMPTS_UNKNOWN, s->now_us + (r->was_lost ? LEADS_US : 0));
     arena_free(&arena);
