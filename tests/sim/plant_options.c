@@ -304,8 +304,8 @@ static void raise_from_one(struct sim_options *o)
 {
     make_small(o, 3);
     o->factor[0] = 1;
-    o->every_us[MIX_REPLICATION] = 1000000;
-    set_load(o, 8, 1200, 12);
+    o->every_us[MIX_REPLICATION] = 3000000;
+    set_load(o, 8, 800, 16);
 }
 
 /* Nodes are cut off for long during a join, and go on with writes of which nobody keeps hints. */
