@@ -7,6 +7,7 @@
 #include "client/shell/shell_priv.h"
 
 #include "cql/base/map.h"
+#include "cql/data/consistency.h"
 #include "cql/schema/cdc_names.h"
 #include "cql/types/value.h"
 
@@ -177,7 +178,9 @@ static bool look(struct follow *f, int64_t since_ms, bool *refused)
     struct bytes text = arena_printf(
         &s->arena, "SELECT * FROM %.*s WHERE \"cdc$time\" >= minTimeuuid(%lld) ALLOW FILTERING",
         BYTES_FMT(f->log), (long long)(since_ms > f->began_ms ? since_ms : f->began_ms));
-    struct query_params p = query_params_of(s->session.consistency);
+    /* The shell's default level would miss writes at LOCAL_QUORUM of any datacenter. */
+    uint16_t level = s->session.consistency;
+    struct query_params p = query_params_of(level == CL_ONE ? CL_EACH_QUORUM : level);
     p.page_size = PAGE_ROWS;
     do {
         struct response *page = arena_new(&s->arena, struct response);

@@ -166,8 +166,8 @@ def test_times(cql):
     for wrong, why in (at + 3600_000_000, 'ahead of'), (1, 'before the present generation'):
         with pytest.raises(InvalidRequest, match=why):
             cql.execute(f'INSERT INTO t (p) VALUES (2) USING TIMESTAMP {wrong}')
-    late = cql.execute(f'INSERT INTO t (p) VALUES (2) USING TIMESTAMP {at - 31_000_000}')
-    assert 'more than 30 s old' in late.response_future.warnings[0]
+    with pytest.raises(InvalidRequest, match='25 s old.*earlier attempt'):
+        cql.execute(f'INSERT INTO t (p) VALUES (2) USING TIMESTAMP {at - 26_000_000}')
 
 
 def test_a_write_that_is_sent_again_is_logged_once(server, cql, keyspace):

@@ -26,6 +26,8 @@ enum {
     LEEWAY_US = 5 * 1000 * 1000,
     /* The libraries read each stretch of time once, when it is so old. */
     CONFIDENCE_US = 30 * 1000 * 1000,
+    /* A write needs time to reach its replicas, and the clock of a reader may be ahead. */
+    AGE_US_MAX = CONFIDENCE_US - LEEWAY_US,
 };
 
 /* In the order of the rows of a group. */
@@ -595,21 +597,13 @@ static void hash_rows_before(struct logging *l)
 
 static err_t refuse_time(const struct logging *l, const char *why)
 {
-    return fail_set(l->env->fail, ERR_INVALID,
-                    "cdc: a write to %.*s.%.*s has the timestamp %lld, which is %s: readers of its "
-                    "change log would miss the change. Is the client's clock right?",
-                    BYTES_FMT(l->table->keyspace), BYTES_FMT(l->table->name), (long long)l->time,
-                    why);
-}
-
-static void warn_of_age(const struct logging *l)
-{
-    struct buf *all = l->env->warnings;
-    struct bytes text =
-        bytes_str("cdc: the timestamp is more than 30 s old. The change is logged "
-                  "at that time, which readers of the change log may have moved past");
-    if (all && (all->n < text.n || !bytes_equal(bytes_skip(buf_bytes(all), all->n - text.n), text)))
-        value_put(all, text);
+    return fail_set(
+        l->env->fail, ERR_INVALID,
+        "cdc: a write to %.*s.%.*s has the timestamp %lld, which is %s: readers of its "
+        "change log would miss the change. %sIs the client's clock right?",
+        BYTES_FMT(l->table->keyspace), BYTES_FMT(l->table->name), (long long)l->time, why,
+        l->time < l->env->now.wall.us ? "An earlier attempt of this write may have been applied. "
+                                      : "");
 }
 
 static void end_mutation(struct logging *l)
@@ -634,8 +628,8 @@ static err_t begin_group(struct logging *l, int64_t time)
                                   : "more than 25 s ahead of the server's clock");
     if (g == NULL || (time < now_us - leeway_us && g != streams_at(streams, now_us)))
         return refuse_time(l, "before the present generation of streams");
-    if (time < now_us - CONFIDENCE_US)
-        warn_of_age(l);
+    if (time < now_us - AGE_US_MAX && !l->env->has_timestamps_of_nodes)
+        return refuse_time(l, "more than 25 s old");
     if (g == l->generation)
         return OK;
     end_mutation(l);
