@@ -5,6 +5,9 @@
 
 #include "cql/base/bytes.h"
 
+/* The DRIVER_NAME of a client whose writes are copies, and so may have any timestamp. */
+#define MIGRATE_DRIVER_NAME "helenus-migrate"
+
 /* <query_parameters> of section 4.1.4. */
 struct query_params {
     uint16_t consistency;

@@ -32,6 +32,8 @@ static int64_t threshold(struct config_values *v, const char *name)
 static err_t set_bound(struct config_values *v, int i, struct guardrail_thresholds *out)
 {
     int64_t warn = threshold(v, bounds[i].warn), fail = threshold(v, bounds[i].fail);
+    if (i == GUARD_MAXIMUM_TIMESTAMP && fail == 0) /* it has a default, and no duration is -1 */
+        fail = -1;
     if (warn == 0 || fail == 0)
         return config_wrong(v, warn == 0 ? bounds[i].warn : bounds[i].fail,
                             "0 is not allowed; -1 disables the guardrail");

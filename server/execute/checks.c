@@ -82,12 +82,33 @@ static err_t check_disks(struct request *r, const struct table *t, struct token 
     return OK;
 }
 
+/* Rows with such timestamps must remain deletable, and be copied as they are. */
+static err_t check_future(struct request *r, const struct modify_target *x)
+{
+    int64_t latest = checks_latest_timestamp(r->host);
+    if (x->timestamp <= latest || x->deletes ||
+        bytes_equal_str(r->caller->driver_name, MIGRATE_DRIVER_NAME))
+        return OK;
+    struct guardrail_blanks b = {
+        .what = x->table->name, .value = x->timestamp, .threshold = latest};
+    struct bytes text = guardrails_text(GUARD_MAXIMUM_TIMESTAMP, &b, &r->arena);
+    int64_t times = x->timestamp / latest;
+    return fail_set(&r->fail, ERR_INVALID,
+                    "%.*s. Timestamps are microseconds since 1970, and this one seems to %s",
+                    BYTES_FMT(text),
+                    times >= 500 && times < 2000 ? "be in nanoseconds"
+                    : times >= 5                 ? "have another unit"
+                                                 : "come from a clock that is ahead");
+}
+
 static err_t check_target(struct request *r, const struct modify_target *x)
 {
     if (x->reads_list)
         TRY(guardrails_flag(r, GUARD_READ_BEFORE_WRITE, BYTES_NULL));
     if (x->is_timed) {
-        TRY(guardrails_bound(r, GUARD_MAXIMUM_TIMESTAMP, x->table->name, x->timestamp));
+        /* Only the warning is left: check_future() has the failure. */
+        if (x->timestamp <= checks_latest_timestamp(r->host))
+            TRY(guardrails_bound(r, GUARD_MAXIMUM_TIMESTAMP, x->table->name, x->timestamp));
         TRY(guardrails_bound(r, GUARD_MINIMUM_TIMESTAMP, x->table->name, x->timestamp));
     }
     bool has_disks = r->host->coord.view->has_full_disks && !table_is_local(x->table);
@@ -107,8 +128,10 @@ err_t checks_write(struct request *r, const struct modify_run *run, uint16_t ser
             level_name(serial_consistency == CL_UNSET ? CL_SERIAL : serial_consistency)};
         TRY(guardrails_values(r, GUARD_WRITE_LEVELS, levels, 2));
     }
-    bool has_checks = holds || h->denylist || h->schema->marks & SCHEMA_HAS_RATE_LIMITS;
+    bool has_checks = holds || h->denylist || h->schema->marks & SCHEMA_HAS_RATE_LIMITS ||
+                      modify_is_later(run, checks_latest_timestamp(h));
     for (size_t i = 0; has_checks && modify_target(run, i, &x); i++) {
+        TRY(check_future(r, &x));
         if (holds)
             TRY(check_target(r, &x));
         if (h->denylist)

@@ -269,12 +269,20 @@ static inline bool guardrails_any(const struct request *r)
     return __builtin_expect(r->caller->guarded, 0) && r->host->access->guardrails &&
            r->host->access->guardrails->any;
 }
+/* Returns the timestamp above which a write is refused, whoever sends it. */
+static inline int64_t checks_latest_timestamp(const struct execute_host *h)
+{
+    const struct guardrails *g = h->access ? h->access->guardrails : NULL;
+    int64_t ahead_us = g ? g->bounds[GUARD_MAXIMUM_TIMESTAMP].fail : 0, us;
+    return ahead_us <= 0 || __builtin_add_overflow(h->now.wall.us, ahead_us, &us) ? INT64_MAX : us;
+}
 /* False if checks_write() and checks_attach() have nothing to look at in a plain write. */
 static inline bool checks_watch_writes(const struct request *r)
 {
     const struct execute_host *h = r->host;
     return guardrails_any(r) || h->coord.view->has_full_disks || h->denylist ||
-           h->schema->marks & (SCHEMA_HAS_INDEXES | SCHEMA_HAS_RATE_LIMITS);
+           h->schema->marks & (SCHEMA_HAS_INDEXES | SCHEMA_HAS_RATE_LIMITS) ||
+           modify_is_later(r->modify, checks_latest_timestamp(h));
 }
 
 /* authorize.c */

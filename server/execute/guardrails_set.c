@@ -63,7 +63,9 @@ void guardrails_settle(struct guardrails *g)
     for (int i = 0; i < GUARD_FLAGS; i++)
         any |= g->refused[i];
     for (int i = 0; i < GUARD_BOUNDS; i++) {
-        bool is_set = !is_apart(i) && (g->bounds[i].warn > 0 || g->bounds[i].fail > 0);
+        /* checks_write() always looks at that threshold. */
+        bool fails = g->bounds[i].fail > 0 && i != GUARD_MAXIMUM_TIMESTAMP;
+        bool is_set = !is_apart(i) && (g->bounds[i].warn > 0 || fails);
         any |= is_set;
         g->looks_into_writes |=
             is_set && (i == GUARD_COLUMN_VALUE_SIZE || i == GUARD_ITEMS_PER_COLLECTION ||

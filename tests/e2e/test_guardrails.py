@@ -2,6 +2,7 @@
 
 import re
 import subprocess
+import time
 
 import pytest
 from cassandra import InvalidRequest, ReadFailure
@@ -164,6 +165,25 @@ SAID = {
         'table_properties violated: Provided values [caching] are not allowed for Table Properties '
         '(disallowed values are: [caching])',
 }
+
+
+def test_timestamps_in_nanoseconds(cql):
+    cql.execute('CREATE TABLE t (k int PRIMARY KEY, v int)')
+    ns, insert = time.time_ns(), 'INSERT INTO t (k, v) VALUES (1, 1)'
+    for text in (f'{insert} USING TIMESTAMP {ns}',
+                 f'BEGIN BATCH USING TIMESTAMP {ns} DELETE FROM t WHERE k = 2; {insert} APPLY BATCH'):
+        with pytest.raises(InvalidRequest, match='maximum_timestamp.*in nanoseconds'):
+            cql.execute(text)
+    generator = cql.cluster.timestamp_generator
+    cql.cluster.timestamp_generator = time.time_ns
+    try:
+        with pytest.raises(InvalidRequest, match='in nanoseconds'):
+            cql.execute(insert)
+    finally:
+        cql.cluster.timestamp_generator = generator
+    cql.execute(f'{insert} USING TIMESTAMP {ns // 1000 + 2 * 86400 * 10**6}')
+    cql.execute(f'DELETE FROM t USING TIMESTAMP {ns} WHERE k = 1')
+    assert not list(cql.execute('SELECT * FROM t'))
 
 
 def test_values(make_node):

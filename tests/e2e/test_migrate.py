@@ -195,6 +195,18 @@ def test_schema_only(pair, sessions, ks):
     assert not list(target.execute(f'SELECT k FROM {ks}.t'))
 
 
+def test_timestamps_far_in_the_future_are_copied(make_node, tmp_path):
+    pair = Pair(make_node('--maximum-timestamp-fail-threshold', '0s').start(), make_node().start(),
+                tmp_path / 'state')
+    source, target = pair.source.connect(), pair.target.connect()
+    source.query("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+                 "'replication_factor': 1}")
+    source.query('CREATE TABLE k.t (k int PRIMARY KEY, v int)')
+    source.query(f'INSERT INTO k.t (k, v) VALUES (1, 1) USING TIMESTAMP {2**61}')
+    pair.run('k')
+    assert target.query('SELECT writetime(v) FROM k.t').rows == [[(2**61).to_bytes(8)]]
+
+
 def test_compact_storage(pair, ks):
     """system_schema lists columns of such tables that no statement can name."""
     source, target = pair.source.connect(), pair.target.connect()

@@ -203,6 +203,7 @@ INTENDED = {
     'null-bound': Entry('A DELETE with a null range bound is rejected', null_bound),
     'short-tuple': Entry('A bound tuple with missing fields is rejected', short_tuple),
     'unused-null': Entry('even if the statement names no rows', unused_null),
+    'future-timestamp': Entry('A write with a timestamp far in the future'),
     'null-in-key': Entry('A list with a null element is rejected as a partition key'),
     'empty-in-list': Entry('An empty value in a list that is bound to `IN ?`', empty_in_list),
     'unset-field': Entry('An unset field in a literal',

@@ -58,7 +58,7 @@ static struct net_options net_options_of(const struct settings *s)
         .connection = {.version = (uint8_t)s->protocol_version,
                        .username = login ? bytes_str(s->username) : BYTES_NULL,
                        .password = login ? bytes_str(s->password) : BYTES_NULL,
-                       .driver_name = "helenus-migrate",
+                       .driver_name = MIGRATE_DRIVER_NAME,
                        .driver_version = HELENUS_VERSION}};
 }
 

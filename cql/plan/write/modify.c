@@ -369,6 +369,7 @@ bool modify_target(const struct modify_run *r, size_t index, struct modify_targe
                                   .keys_count = w->keys_count,
                                   .timestamp = w->timestamp,
                                   .is_timed = m->timestamp || r->is_timed,
+                                  .deletes = m->kind == MODIFY_DELETE,
                                   .reads_list = reads_list(&m->regular) || reads_list(&m->statics)};
     return true;
 }
@@ -379,6 +380,14 @@ size_t modify_reads(const struct modify_run *r, const struct read_command **comm
 {
     *commands = r->reads;
     return r->reads_count;
+}
+
+bool modify_is_later(const struct modify_run *r, int64_t timestamp)
+{
+    for (size_t i = 0; i < r->works_count; i++)
+        if (r->works[i].timestamp > timestamp)
+            return true;
+    return false;
 }
 
 bool modify_is_timed(const struct modify_run *r)

@@ -59,6 +59,7 @@ struct modify_target {
     size_t keys_count;
     int64_t timestamp;
     bool is_timed;   /* the timestamp is that of a USING TIMESTAMP */
+    bool deletes;    /* it is a DELETE */
     bool reads_list; /* it names elements of a list by index or value */
 };
 /* Describes statement number `index` of the run. Returns false if there are no more. */
@@ -71,6 +72,8 @@ size_t modify_reads(const struct modify_run *r, const struct read_command **comm
  * when it is malformed. */
 err_t modify_read_answer(struct modify_run *r, size_t index, struct bytes result) MUST_USE;
 
+/* True if some statement of the run has a later timestamp than that. */
+bool modify_is_later(const struct modify_run *r, int64_t timestamp);
 /* True if some statement of the run says its timestamp (USING TIMESTAMP). */
 bool modify_is_timed(const struct modify_run *r);
 
