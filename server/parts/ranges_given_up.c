@@ -35,6 +35,9 @@ struct ranges_given_up {
     uint64_t coming_since;
     /* Given up; and those of them that this node has again. */
     struct token_map given, back;
+    /* All that have been given up and taken back since the start, and when the last were. */
+    struct token_map regained;
+    struct mono_us regained_at;
     bool unsaved; /* what is noted is not on the disk yet */
     /* The walk under way, or NULL. It empties `back` if is_back, else `given`. */
     struct emptying *walk;
@@ -340,6 +343,8 @@ static bool take_back(struct ranges_given_up *g)
         return false;
     }
     token_map_free(&was);
+    replace(&g->regained, combine(TOKENS_OF_EITHER, &g->regained, &g->back));
+    g->regained_at = g->shard->host.now.mono;
     token_map_free(&g->back);
     return true;
 }
@@ -571,6 +576,7 @@ static void free_part(struct part *p)
     token_map_free(&g->coming);
     token_map_free(&g->given);
     token_map_free(&g->back);
+    token_map_free(&g->regained);
     if (g->seen)
         view_unref(g->seen);
     free(g);
@@ -629,6 +635,24 @@ static const struct part_calls calls = {.admin = admin,
                                         .drain = drain,
                                         .is_idle = is_idle,
                                         .free = free_part};
+
+static bool has_any(const struct token_map *map, struct bytes keyspace,
+                    const struct token_set *tokens)
+{
+    struct token_set both =
+        token_set_combine(TOKENS_OF_BOTH, tokens, token_map_find(map, keyspace));
+    bool has = both.count > 0;
+    token_set_free(&both);
+    return has;
+}
+
+bool ranges_given_up_since(const struct shard *s, struct mono_us since, struct bytes keyspace,
+                           const struct token_set *tokens)
+{
+    const struct ranges_given_up *g = ranges_given_up_of(shard_part(s, &calls));
+    return has_any(&g->given, keyspace, tokens) ||
+           (g->regained_at.us >= since.us && has_any(&g->regained, keyspace, tokens));
+}
 
 void ranges_given_up_new(struct shard *s)
 {

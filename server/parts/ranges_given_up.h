@@ -17,9 +17,15 @@
 #ifndef SERVER_PARTS_RANGES_GIVEN_UP_H
 #define SERVER_PARTS_RANGES_GIVEN_UP_H
 
+#include "cql/base/time.h"
+#include "storage/token_map.h"
+
 struct shard;
 
 /* Adds the part to a shard that has its view. */
 void ranges_given_up_new(struct shard *s);
+/* True if the shard may have emptied some of these tokens of the keyspace since that time. */
+bool ranges_given_up_since(const struct shard *s, struct mono_us since, struct bytes keyspace,
+                           const struct token_set *tokens);
 
 #endif

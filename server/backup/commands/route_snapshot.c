@@ -555,6 +555,9 @@ void route_snapshot(struct admin_request *r)
                  .parts = arena_array(&r->arena, struct snapshot_part, tables.count)},
         .options = &r->admin->options,
         .fail = {.arena = &r->arena}};
+    t->copy.ranges = t->manifest.ranges;
+    t->copy.ranges_count = t->manifest.ranges_count;
+    t->copy.began = r->admin->now.mono;
     r->state = t;
     r->goes_on = true;
     flush(r);

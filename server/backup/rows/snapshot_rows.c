@@ -2,6 +2,7 @@
  * are asks of server/parts/upkeep.c, which does one at a time. */
 #include "server/backup/rows/snapshot_rows.h"
 
+#include "server/parts/ranges_given_up.h"
 #include "server/parts/upkeep_priv.h"
 #include "storage/jobs/saved_runs.h"
 #include "storage/sample.h"
@@ -132,6 +133,19 @@ static err_t refuse_holes(struct upkeep *u)
     return OK;
 }
 
+/* The rows of such ranges are deleted in many steps, some of which the copies may have seen. */
+static err_t refuse_given_up(struct upkeep *u)
+{
+    const struct snapshot_copy *c = copy_of(u);
+    for (const struct snapshot_ranges *x = c->ranges; x < c->ranges + c->ranges_count; x++)
+        if (ranges_given_up_since(u->shard, c->began, bytes_str(x->keyspace), &x->tokens))
+            return fail_set(&ask_of(u)->fail, ERR_ALREADY_EXISTS, /* a conflict */
+                            "this node gave up token ranges of keyspace %s while the snapshot was "
+                            "being taken: take it again, also on the nodes that have gained them",
+                            x->keyspace);
+    return OK;
+}
+
 /* One job dumps all small tables. Each of the others then has a job of its own. */
 void upkeep_begin_table_copy(struct upkeep *u)
 {
@@ -147,7 +161,8 @@ void upkeep_begin_table_copy(struct upkeep *u)
         return;
     }
     bool dumps = !u->dumps && name_at(u, 0);
-    struct copy_job *j = refuse_holes(u) != OK ? NULL : dumps ? begin_dumps(u) : begin_next_copy(u);
+    bool is_refused = refuse_holes(u) != OK || refuse_given_up(u) != OK;
+    struct copy_job *j = is_refused ? NULL : dumps ? begin_dumps(u) : begin_next_copy(u);
     if (j)
         upkeep_begin_copy(u, j, &m->fail);
     else

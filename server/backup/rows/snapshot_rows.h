@@ -42,6 +42,11 @@ struct snapshot_copy {
     struct snapshot_tables tables;
     /* For each table: NULL, or the directory of a snapshot whose copies of it may be linked. */
     const char **earlier;
+    /* The ranges that the snapshot records, and when it began. The shard fails if it has given up
+     * any of them since. */
+    const struct snapshot_ranges *ranges;
+    size_t ranges_count;
+    struct mono_us began;
     /* The reply, with one element for each table. The asker zeroes them. */
     struct snapshot_part {
         bool is_stored, is_dump, has_runs;
