@@ -68,6 +68,14 @@ void catalogue_keep(struct catalogue *c, const struct level_table *t)
     catalogue_take(c, t->kv_slot);
 }
 
+struct level_table *catalogue_find_kept(const struct catalogue *c, const struct table *t)
+{
+    for (uint32_t i = 0; i < c->kept_count; i++)
+        if (record_is_of(&c->kept[i], &t->id, t->incarnation))
+            return &c->kept[i];
+    return NULL;
+}
+
 void catalogue_count_slots(struct catalogue *c)
 {
     memset(c->kv_used, 0, sizeof c->kv_used);
@@ -78,7 +86,7 @@ void catalogue_count_slots(struct catalogue *c)
         catalogue_take(c, c->kept[i].kv_slot);
 }
 
-static int compare_kept(const void *a, const void *b)
+int kept_table_compare(const void *a, const void *b)
 {
     const struct kept_table *x = a, *y = b;
     int order = memcmp(x->id.b, y->id.b, sizeof x->id.b);
@@ -88,18 +96,19 @@ static int compare_kept(const void *a, const void *b)
 bool kept_list_has(const struct kept_list *l, const struct level_table *t)
 {
     if (!t || !l->count)
-        return false;
+        return t && l->has_all;
     struct kept_table key = {t->id, t->incarnation};
-    return bsearch(&key, l->tables, l->count, sizeof *l->tables, compare_kept);
+    return bsearch(&key, l->tables, l->count, sizeof *l->tables, kept_table_compare);
 }
 
 struct kept_list kept_list_copy(const struct kept_list *l)
 {
     struct kept_list copy = {.tables = xcalloc(l->count + 1, sizeof *copy.tables),
-                             .count = l->count};
+                             .count = l->count,
+                             .has_all = l->has_all};
     if (l->count)
         memcpy(copy.tables, l->tables, l->count * sizeof *copy.tables);
-    qsort(copy.tables, copy.count, sizeof *copy.tables, compare_kept);
+    qsort(copy.tables, copy.count, sizeof *copy.tables, kept_table_compare);
     return copy;
 }
 

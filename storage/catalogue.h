@@ -62,6 +62,8 @@ bool catalogue_find_room(const struct catalogue *c, uint32_t *kv_slot);
 void catalogue_remove(struct catalogue *c, uint32_t slot);
 /* Adds a copy of the record to the tables that are kept. */
 void catalogue_keep(struct catalogue *c, const struct level_table *t);
+/* Returns the record of this incarnation among the tables that are kept, or NULL. */
+struct level_table *catalogue_find_kept(const struct catalogue *c, const struct table *t);
 /* Sets kv_used to what the records say: databases that were only taken until a job's end are
  * free. */
 void catalogue_count_slots(struct catalogue *c);
@@ -76,7 +78,10 @@ void catalogue_free(struct catalogue *c);
 struct kept_list {
     struct kept_table *tables;
     size_t count;
+    bool has_all; /* store_keep_all() */
 };
+/* Orders two struct kept_table, for qsort() and bsearch(). */
+int kept_table_compare(const void *a, const void *b);
 /* The list must be empty or come from kept_list_copy(). */
 bool kept_list_has(const struct kept_list *l, const struct level_table *t);
 /* Returns a sorted copy whose tables the caller frees. */

@@ -214,6 +214,7 @@ void store_close(struct store *s)
         kv_close(s->env);
     kv_close(s->shed);
     free(s->keep.tables);
+    pending_list_free(&s->pending);
     flush_state_free(s->flush);
     purge_state_free(s->purge);
     store_indexes_close(s);
@@ -263,9 +264,16 @@ static void table_changed(struct store *s, const struct table *was, const struct
     struct memtable_table m;
     if (was && !has_same_stretches(was, is))
         stretch_memory_forget(&s->stretches, &was->id, TOKEN_MIN, TOKEN_MAX);
-    if (was && table_is_lost(was, is) &&
-        (store_memtable_holds(s->active, was) || store_memtable_holds(s->frozen, was)))
+    const struct pending_entry *pending =
+        was && table_is_lost(was, is) ? pending_list_find(&s->pending, &was->id, was->incarnation)
+                                      : NULL;
+    if (pending) {
+        memtable_move_table(s->active, was->slot, pending->memtable_slot);
+        s->period_is_stale = true;
+    } else if (was && table_is_lost(was, is) &&
+               (store_memtable_holds(s->active, was) || store_memtable_holds(s->frozen, was))) {
         s->lost_seq = s->seq;
+    }
     if (was && memtable_table_find(s->active, was->slot, &m)) {
         s->period_is_stale = true;
         if (table_is_lost(was, is))
@@ -303,12 +311,25 @@ void store_set_schema(struct store *s, struct schema *schema)
     store_indexes_look(s);
 }
 
+void store_note_kept(struct store *s)
+{
+    s->to_empty = store_tables_to_empty(s);
+    store_recount_pages(s);
+}
+
 void store_keep(struct store *s, const struct kept_table *tables, size_t count)
 {
     free(s->keep.tables);
-    s->keep = kept_list_copy(&(struct kept_list){(struct kept_table *)tables, count});
-    s->to_empty = store_tables_to_empty(s);
-    store_recount_pages(s);
+    s->keep =
+        kept_list_copy(&(struct kept_list){.tables = (struct kept_table *)tables, .count = count});
+    store_note_kept(s);
+}
+
+void store_keep_all(struct store *s)
+{
+    free(s->keep.tables);
+    s->keep = (struct kept_list){.has_all = true};
+    store_note_kept(s);
 }
 
 bool store_memtable_holds(const struct memtable *m, const struct table *t)
@@ -351,13 +372,10 @@ void store_holds(const struct store *s, const struct table *t, bool *memory, boo
     *level = x && level_table_entries(x) + store_has_runs(s, t) > 0;
 }
 
-/* Its record: among those that are kept, or still in its place when no flush came since. */
-static const struct level_table *find_kept(const struct store *s, const struct table *t)
+const struct level_table *store_kept_record(const struct store *s, const struct table *t)
 {
-    for (uint32_t i = 0; i < s->tables.kept_count; i++)
-        if (record_is_of(&s->tables.kept[i], &t->id, t->incarnation))
-            return &s->tables.kept[i];
-    return catalogue_record(&s->tables, t);
+    const struct level_table *kept = catalogue_find_kept(&s->tables, t);
+    return kept ? kept : catalogue_record(&s->tables, t);
 }
 
 err_t store_open_table(struct kv_env *e, uint32_t shard, uint64_t hash_seed,
@@ -379,7 +397,7 @@ err_t store_open_table(struct kv_env *e, uint32_t shard, uint64_t hash_seed,
 
 err_t store_open_kept(struct store *s, const struct table *t, struct store **out, struct fail *fail)
 {
-    const struct level_table *record = find_kept(s, t);
+    const struct level_table *record = store_kept_record(s, t);
     struct store *k;
     if (record == NULL)
         return fail_set(fail, ERR_NOT_FOUND, "shard %u stores no data of the table",

@@ -137,10 +137,26 @@ struct kept_table {
     struct uuid id;
     uint64_t incarnation;
 };
-/* Names all tables that are to be kept from now on; what the schema has lost and is not among them
- * is emptied by the next flush. Keeping costs nothing, whatever the table's size, but leaves out
- * what is only in the memtable. tables is copied. */
+/* Names all tables that are to be kept from now on; what the schema has lost, and is neither among
+ * them nor pending, is emptied by the next flush. Keeping costs nothing, whatever the table's size,
+ * but leaves out what is only in the memtable. tables is copied. */
 void store_keep(struct store *s, const struct kept_table *tables, size_t count);
+/* Keeps all tables until the next store_keep(), for a caller that cannot tell which are wanted. */
+void store_keep_all(struct store *s);
+
+/* A dropped or truncated table whose snapshot does not exist yet, and the schema that had it. */
+struct pending_table {
+    struct schema *schema;
+    const struct table *table;
+};
+/* Names all pending tables. They are kept with all their rows: the commit log is replayed for them,
+ * and flushes write what the memtables have of them. A table must be named before
+ * store_set_schema() takes it away, and before the replay. The store takes its own references. */
+void store_set_pending(struct store *s, const struct pending_table *tables, size_t count);
+/* Returns false unless the table is pending. Otherwise it tells whether rows wait for a flush, and
+ * the bytes of those on disk, which are 0 only if there are none. */
+bool store_pending_holds(struct store *s, struct kept_table t, bool *memory, uint64_t *disk_bytes);
+
 /* Tells whether something of the table is in memory, and in the level or its runs. */
 void store_holds(const struct store *s, const struct table *t, bool *memory, bool *level);
 /* True if anything of this incarnation of the table has reached the level, even if it is gone. */

@@ -12,6 +12,7 @@
 #include "storage/jobs/merge.h"
 #include "storage/memory/memtable.h"
 #include "storage/memory/memtable_pool.h"
+#include "storage/pending.h"
 #include "storage/read_row.h"
 #include "storage/repair_view.h"
 #include "storage/runs/runs_priv.h"
@@ -45,6 +46,7 @@ struct store {
     uint64_t hash_seed;
     struct catalogue tables;
     struct kept_list keep;
+    struct pending_list pending;
     struct store_runs runs;
     /* Only their own files see the inside of these. */
     struct flush_state *flush;   /* jobs/flush_state.h */
@@ -262,7 +264,12 @@ err_t store_state_check(struct store *s) MUST_USE;
 /* True if the level stores tables that the schema has dropped or truncated, and that are not
  * kept. */
 bool store_tables_to_empty(const struct store *s);
-/* True if the level stores such a table in this slot of the schema. */
+/* To be called when other tables are kept or pending. */
+void store_note_kept(struct store *s);
+/* Returns the record of a dropped or truncated table, or NULL. It is still in its slot if no flush
+ * has come since. */
+const struct level_table *store_kept_record(const struct store *s, const struct table *t);
+/* True if the level stores a dropped or truncated table in this slot of the schema. */
 bool store_slot_needs_emptying(const struct store *s, uint32_t slot);
 /* Deletes all that is stored of a table. *t becomes as of a new one, of table's incarnation, and is
  * stored. */

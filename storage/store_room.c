@@ -48,10 +48,10 @@ static void count_pages(struct store *s)
     s->room->used_bytes = kv_slots_bytes(s->reader);
     s->room->kept_bytes = 0;
     for (uint32_t i = 0; i < s->tables.kept_count; i++)
-        if (kept_list_has(&s->keep, &s->tables.kept[i]))
+        if (record_is_kept(&s->keep, &s->pending, &s->tables.kept[i]))
             s->room->kept_bytes += kv_slot_bytes(s->reader, s->tables.kept[i].kv_slot);
-    for (uint32_t i = 0; s->keep.count && i < s->tables.cap; i++)
-        if (s->tables.by_slot[i] && kept_list_has(&s->keep, s->tables.by_slot[i]))
+    for (uint32_t i = 0; s->keep.count + s->pending.count && i < s->tables.cap; i++)
+        if (s->tables.by_slot[i] && record_is_kept(&s->keep, &s->pending, s->tables.by_slot[i]))
             s->room->kept_bytes += kv_slot_bytes(s->reader, s->tables.by_slot[i]->kv_slot);
     s->room->file_bytes = kv_bytes(s->env);
     kv_reader_reset(s->reader);

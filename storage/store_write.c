@@ -311,7 +311,9 @@ static bool may_have_lost_tombstone(struct store *s, struct bytes mutation)
     struct mutation m;
     if (!s->rebuilding || s->flushed_seq != 0 || mutation_decode(mutation, &m) != OK)
         return false;
-    const struct table *t = store_table_of(s, &m.table_id);
+    const struct pending_entry *pending =
+        pending_list_find(&s->pending, &m.table_id, m.incarnation);
+    const struct table *t = pending ? pending->table : store_table_of(s, &m.table_id);
     enum mutation_note note = mutation_note_of(mutation);
     if (note == MUTATION_UNNOTED && s->log_began.us == 0)
         s->log_began = m.created;
@@ -331,8 +333,7 @@ err_t store_replay(struct store *s, uint64_t seq, struct bytes mutation)
         return ERR_CORRUPT;
     if (!may_have_lost_tombstone(s, mutation)) {
         err_t err = apply_mutation(s, mutation, &accepted, seq, NULL);
-        if (err != OK && err != ERR_NOT_FOUND)
-            return err;
+        TRY(err == ERR_NOT_FOUND ? store_replay_pending(s, mutation, seq) : err);
         if (attached_any(mutation)) /* a log outlives the TRUNCATE of its table */
             apply_attached(s, mutation, seq);
     }

@@ -65,6 +65,7 @@ struct flush_job {
     struct schema *schema;
     struct horizons *horizons; /* of its own, as of the begin */
     struct kept_list keep;     /* likewise */
+    struct pending_list pending;
     struct table_counters counters;
     uint64_t freeze_seq;
     int64_t now_s;
@@ -129,7 +130,7 @@ bool store_tables_to_empty(const struct store *s)
         if (s->tables.by_slot[i] && needs_emptying(s->schema, s->tables.by_slot[i]))
             return true;
     for (uint32_t i = 0; i < s->tables.kept_count; i++)
-        if (!kept_list_has(&s->keep, &s->tables.kept[i]))
+        if (!record_is_kept(&s->keep, &s->pending, &s->tables.kept[i]))
             return true;
     return false;
 }
@@ -182,7 +183,7 @@ static err_t release_kept(struct flush_job *j, struct progress *p, struct kv_txn
     bool is_small;
     for (uint32_t i = p->tables.kept_count; i-- > 0 && *freed < PIECE_BYTES;) {
         struct level_table t = p->tables.kept[i];
-        if (kept_list_has(&j->keep, &t))
+        if (record_is_kept(&j->keep, &j->pending, &t))
             continue;
         if (j->release_bytes <= 0 && kv_slot_bytes(txn, t.kv_slot) > AT_ONCE_BYTES) {
             j->leaves_some = true;
@@ -220,7 +221,8 @@ static err_t empty_tables(struct flush_job *j, struct progress *p, struct kv_txn
         if (!t || !needs_emptying(j->schema, t))
             continue;
         const struct table *table = flush_live_table(j->schema, t);
-        if (kept_list_has(&j->keep, t) || kv_slot_bytes(txn, t->kv_slot) > AT_ONCE_BYTES) {
+        if (record_is_kept(&j->keep, &j->pending, t) ||
+            kv_slot_bytes(txn, t->kv_slot) > AT_ONCE_BYTES) {
             TRY(keep_one(p, txn, t->slot));
             continue;
         }
@@ -304,6 +306,24 @@ static err_t merge_table(struct flush_job *j, struct progress *p, struct kv_txn 
     return table_merge_end(&m, txn, err);
 }
 
+/* Goes on with a pending table. Nothing of it is purged, and no statistics count it. */
+static err_t merge_pending(struct flush_job *j, struct progress *p, struct kv_txn *txn,
+                           const struct table *table, uint64_t work_max, uint64_t *work)
+{
+    struct level_table *stored;
+    bool done = false;
+    TRY(table_merge_kept_record(&p->tables, table, &stored));
+    struct table_merge m = {.rules = flush_rules(table, j->now_s, &j->counters),
+                            .is_kept = true,
+                            .runs = &p->tables.runs};
+    struct merge_watch watch = {.corrupt = &j->corrupt_values, .asks_ahead = true};
+    err_t err = table_merge_begin(&m, j->store, txn, stored);
+    if (err == OK)
+        err = merge_partitions(&m.w, &m.rules, &p->walk, &watch, work_max, work, &done);
+    p->in_table = !done;
+    return table_merge_end(&m, txn, err);
+}
+
 static err_t merge_some(struct flush_job *j, struct progress *p, struct kv_txn *txn,
                         uint64_t work_max)
 {
@@ -320,12 +340,16 @@ static err_t merge_some(struct flush_job *j, struct progress *p, struct kv_txn *
         }
         const struct table *table =
             schema_live_table(j->schema, &p->table.table_id, p->table.incarnation);
-        if (!table || table->slot != p->table.slot || run_flush_has(&j->runs, table->slot) ||
-            p->phase != (table->base ? FLUSH_ENTRIES : FLUSH_ROWS)) {
+        const struct pending_entry *pending =
+            pending_list_find(&j->pending, &p->table.table_id, p->table.incarnation);
+        bool is_live = table && table->slot == p->table.slot;
+        if (is_live && !run_flush_has(&j->runs, table->slot) &&
+            p->phase == (table->base ? FLUSH_ENTRIES : FLUSH_ROWS))
+            TRY(merge_table(j, p, txn, table, work_max, &work));
+        else if (!is_live && pending && p->phase == FLUSH_ROWS)
+            TRY(merge_pending(j, p, txn, pending->table, work_max, &work));
+        else
             p->in_table = false;
-            continue;
-        }
-        TRY(merge_table(j, p, txn, table, work_max, &work));
         /* There is no room any more */
         if (p->in_table)
             break;
@@ -512,6 +536,7 @@ static struct flush_job *job_begin(struct store *s, const struct memtable *m, in
     j->schema = schema_ref(s->schema);
     j->horizons = flush_horizons(s);
     j->keep = kept_list_copy(&s->keep);
+    j->pending = pending_list_copy(&s->pending);
     j->now_s = now_s;
     j->work_scale = 1;
     j->written_before = kv_written_bytes(s->env);
@@ -631,6 +656,7 @@ void store_flush_end(struct store *s, struct flush_job *j, err_t err)
     schema_unref(j->schema);
     horizons_free(j->horizons);
     free(j->keep.tables);
+    pending_list_free(&j->pending);
     progress_free(&j->progress);
     free(j);
     store_grow_map(s);

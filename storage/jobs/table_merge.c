@@ -21,6 +21,22 @@ err_t table_merge_record(struct catalogue *tables, const struct table *t, struct
     return OK;
 }
 
+err_t table_merge_kept_record(struct catalogue *tables, const struct table *t,
+                              struct level_table **out)
+{
+    if (catalogue_find_kept(tables, t) == NULL) {
+        struct level_table fresh = {.slot = t->slot,
+                                    .id = t->id,
+                                    .incarnation = t->incarnation,
+                                    .tree_buckets = table_buckets(t)};
+        if (!catalogue_find_room(tables, &fresh.kv_slot))
+            return ERR_FULL;
+        catalogue_keep(tables, &fresh);
+    }
+    *out = catalogue_find_kept(tables, t);
+    return OK;
+}
+
 err_t table_merge_begin(struct table_merge *m, const struct store *s, struct kv_txn *txn,
                         struct level_table *stored)
 {
@@ -42,7 +58,7 @@ err_t table_merge_end(struct table_merge *m, struct kv_txn *txn, err_t err)
 {
     err = hash_tree_end(&m->tree, err);
     err = runs_end_writer(m->store, m->rules.table, m->runs, &m->w, err, &m->runs_gave_up);
-    return err == OK ? level_table_put(txn, m->w.table) : err;
+    return err == OK ? (m->is_kept ? level_kept_put : level_table_put)(txn, m->w.table) : err;
 }
 
 void memtable_walk_begin(struct memtable_walk *w, const struct memtable *m, uint32_t slot)

@@ -14,6 +14,7 @@ struct table_merge {
     struct hash_tree_writer tree;
     /* Set by the caller. */
     struct merge_rules rules;
+    bool is_kept; /* the record is one of table_merge_kept_record() */
     /* The arguments of runs_end_writer(). The caller sets `runs` if it has lists of its own. */
     const struct store *store;
     struct run_lists *runs;
@@ -23,6 +24,9 @@ struct table_merge {
  * no database left. */
 err_t table_merge_record(struct catalogue *tables, const struct table *t,
                          struct level_table **out) MUST_USE;
+/* Does the same among the records of the tables that are kept. */
+err_t table_merge_kept_record(struct catalogue *tables, const struct table *t,
+                              struct level_table **out) MUST_USE;
 /* Begins to change the table whose record is `stored`. table_merge_end() follows in any case. */
 err_t table_merge_begin(struct table_merge *m, const struct store *s, struct kv_txn *txn,
                         struct level_table *stored) MUST_USE;

@@ -150,6 +150,18 @@ void memtable_drop_table(struct memtable *m, uint32_t slot)
     memmove(&m->tables[i], &m->tables[i + 1], (m->tables_count - i) * sizeof *m->tables);
 }
 
+void memtable_move_table(struct memtable *m, uint32_t slot, uint32_t to)
+{
+    ensure(to > slot && table_get(m, to) == NULL);
+    if (table_get(m, slot) == NULL)
+        return;
+    size_t i = table_search(m, slot), k = table_search(m, to) - 1;
+    struct table_content moved = m->tables[i];
+    moved.slot = to;
+    memmove(&m->tables[i], &m->tables[i + 1], (k - i) * sizeof *m->tables);
+    m->tables[k] = moved;
+}
+
 static struct memtable_table table_view(const struct table_content *c)
 {
     return (struct memtable_table){c->slot, c->id, c->incarnation, c->partitions.count,

@@ -57,6 +57,8 @@ err_t memtable_apply_counted(struct memtable *m, const struct table *t,
 /* Forgets what is in a slot; its memory stays until memtable_free(). Not for a frozen memtable: its
  * readers compare memtable_table.incarnation instead. */
 void memtable_drop_table(struct memtable *m, uint32_t slot);
+/* Moves what is in a slot to a higher one that is empty. Not for a frozen memtable. */
+void memtable_move_table(struct memtable *m, uint32_t slot, uint32_t to);
 
 struct memtable_table {
     uint32_t slot;

@@ -127,8 +127,8 @@ static struct restore_source copy_in(const char *directory)
     return (struct restore_source){.directory = directory, .is_dump = false};
 }
 
-static void restore(struct node *n, struct restore_source from, struct schema *was,
-                    const char *was_name, const char *name)
+static void restore_rows(struct node *n, struct restore_source from, struct schema *was,
+                         const char *was_name, const char *name, uint64_t rows)
 {
     struct fail f = {.arena = &n->arena};
     struct restore *r;
@@ -146,20 +146,31 @@ static void restore(struct node *n, struct restore_source from, struct schema *w
         }
         check_ok(err, NULL, "step");
     }
-    assert_true(full > 0);
-    assert_int_equal(store_restore_rows(r), PARTITIONS * ROWS);
+    assert_true(full > 0 || rows < PARTITIONS * ROWS);
+    assert_int_equal(store_restore_rows(r), rows);
     assert_true(seq > 0);
     store_restore_end(r);
     node_flush(n);
 }
 
-static void truncate_table(struct node *n, const char *name)
+static void restore(struct node *n, struct restore_source from, struct schema *was,
+                    const char *was_name, const char *name)
+{
+    restore_rows(n, from, was, was_name, name, PARTITIONS * ROWS);
+}
+
+static void truncate_unflushed(struct node *n, const char *name)
 {
     struct fail f = {.arena = &n->arena};
     struct schema *emptied;
     check_ok(schema_truncate_table(n->schema, &node_find(n, name)->id, &emptied, &f), &f,
              "truncate");
     node_use_schema(n, emptied);
+}
+
+static void truncate_table(struct node *n, const char *name)
+{
+    truncate_unflushed(n, name);
     node_flush(n);
     struct buf nothing = content(n, node_find(n, name));
     assert_int_equal(nothing.n, 0);
@@ -336,6 +347,72 @@ static void test_kept(void **state)
     node_free(&n);
 }
 
+static void set_pending(struct node *n, struct schema *const *schemas, size_t count)
+{
+    struct pending_table tables[2];
+    for (size_t i = 0; i < count; i++)
+        tables[i] = (struct pending_table){
+            schemas[i], schema_table(schemas[i], bytes_str("ks"), bytes_str("t"))};
+    store_set_pending(n->store, tables, count);
+}
+
+static bool is_in_memory(struct node *n, const struct schema *was)
+{
+    const struct table *t = schema_table(was, bytes_str("ks"), bytes_str("t"));
+    bool in_memory;
+    uint64_t bytes;
+    assert_true(store_pending_holds(n->store, (struct kept_table){t->id, t->incarnation},
+                                    &in_memory, &bytes));
+    assert_true(in_memory || bytes);
+    return in_memory;
+}
+
+/* Three incarnations have rows in one memtable. The first also has some in the level. */
+static void test_pending(void **state)
+{
+    (void)state;
+    struct node n;
+    struct schema *was[2];
+    struct buf before[2];
+    node_init(&n, 64 << 10);
+    fill(&n, node_table(&n, "t", NULL, NULL));
+    for (size_t i = 0; i < 2; i++) {
+        put_simple(&n, node_find(&n, "t"), bytes_of("12", i + 1), bytes_str("c"), 1,
+                   bytes_str("v"));
+        before[i] = content(&n, node_find(&n, "t"));
+        was[i] = schema_ref(n.schema);
+        set_pending(&n, was, i + 1);
+        truncate_unflushed(&n, "t");
+    }
+    put_simple(&n, node_find(&n, "t"), bytes_str("new"), bytes_str("c"), 1, bytes_str("v"));
+    assert_true(is_in_memory(&n, was[0]) && is_in_memory(&n, was[1]));
+    node_flush(&n);
+    assert_false(is_in_memory(&n, was[0]) || is_in_memory(&n, was[1]));
+    struct buf live = content(&n, node_find(&n, "t"));
+    assert_int_equal(count_rows(buf_bytes(&live)), 1);
+    buf_free(&live);
+    for (size_t i = 0; i < 2; i++) {
+        truncate_table(&n, "t");
+        restore_rows(&n, copy_in(NULL), was[i], "t", "t", i ? 1 : PARTITIONS * ROWS + 1);
+        struct buf after = content(&n, node_find(&n, "t"));
+        assert_same(&before[i], &after);
+        buf_free(&before[i]);
+    }
+
+    node_flush(&n);
+    set_pending(&n, was, 0);
+    assert_true(store_flush_wanted(n.store, n.now));
+    node_flush(&n);
+    struct restore *r;
+    const struct table *first = schema_table(was[0], bytes_str("ks"), bytes_str("t"));
+    assert_int_equal(store_restore_begin(n.store, copy_in(NULL), was[0], first, node_find(&n, "t"),
+                                         &r, &(struct fail){.arena = &n.arena}),
+                     ERR_NOT_FOUND);
+    schema_unref(was[0]);
+    schema_unref(was[1]);
+    node_free(&n);
+}
+
 static void test_other_key(void **state)
 {
     (void)state;
@@ -457,6 +534,7 @@ int main(void)
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_expiring_atoms_are_renewed),
                                        cmocka_unit_test(test_restore),
                                        cmocka_unit_test(test_kept),
+                                       cmocka_unit_test(test_pending),
                                        cmocka_unit_test(test_dump),
                                        cmocka_unit_test(test_damaged_rows_fail_a_snapshot),
                                        cmocka_unit_test(test_other_key),
