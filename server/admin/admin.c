@@ -67,8 +67,7 @@ void admin_free(struct admin *a)
     json_decref(a->settings);
     arena_free(&a->guardrails_in);
     arena_free(&a->query_log_in);
-    if (a->keeping)
-        schema_unref(a->keeping);
+    buf_free(&a->attempt.failure);
     json_decref(a->lost_quorums);
     if (a->quorums_view)
         view_unref(a->quorums_view);
@@ -119,6 +118,8 @@ struct mono_us admin_deadline(const struct admin *a)
         if (until.us && until.us < d.us)
             d = until;
     }
+    if (admin_auto_snapshots_due(a).us < d.us)
+        d = admin_auto_snapshots_due(a);
     return d.us < a->snapshot_due.us ? d : a->snapshot_due;
 }
 
@@ -129,6 +130,8 @@ void admin_tick(struct admin *a, struct now now)
         admin_tell_load(a);
     if (now.mono.us >= a->snapshot_due.us)
         admin_expire_snapshots(a);
+    if (now.mono.us >= admin_auto_snapshots_due(a).us)
+        admin_take_auto_snapshots(a);
     if (now.mono.us >= a->hour_due.us)
         take_sample(a);
     list_for_each_safe(it, tmp, &a->requests)

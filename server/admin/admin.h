@@ -48,8 +48,6 @@ struct admin_snapshots {
                    const char **out, struct fail *fail);
     err_t (*end)(void *ctx, const char *directory, const struct snapshot_manifest *manifest,
                  struct bytes cql, struct bytes schema, const char **out, struct fail *fail);
-    err_t (*try_out)(void *ctx, const struct snapshot_manifest *manifest, struct bytes cql,
-                     struct bytes schema, struct fail *fail);
     err_t (*sync_dumps)(const char *directory, struct fail *fail);
     err_t (*sync_places)(void *ctx, const struct snapshot_manifest *manifest, struct fail *fail);
     err_t (*remove)(void *ctx, const char *directory, struct fail *fail);
@@ -125,7 +123,6 @@ struct admin_options {
     /* Where the interface listens, for links from the pages of other nodes. NULL: nowhere. */
     const char *address;
     uint16_t port;
-    bool auto_snapshot; /* see auto_snapshot.c */
     int64_t auto_snapshot_ttl_us;
     bool lacks_reflinks;         /* snapshots may use them, but the file system has none */
     const struct s3_options *s3; /* only the driver looks into them */
@@ -165,9 +162,14 @@ struct admin {
     /* They are off because the node is about to leave its cluster. */
     bool let_go;
     struct mono_us load_due; /* load.c */
-    /* A reference to the schema of which tables are being kept, as the next one lacks them; NULL:
-     * there is none. */
-    struct schema *keeping;
+    /* The attempts to take the pending automatic snapshots: auto_snapshot.c. */
+    struct {
+        bool is_running;
+        struct mono_us began, retry_due;
+        struct buf failure; /* why the last one has left some pending; or empty */
+    } attempt;
+    /* The shards may keep too much, because the snapshots could not be listed. */
+    bool kept_is_untold;
     struct mono_us snapshot_due; /* when the next snapshot expires, or it is to be found out */
     /* The rate limiter of server/backup/commands/pace.h. */
     struct mono_us backup_busy_until;
@@ -292,11 +294,7 @@ void admin_wake_all(struct admin *a);
  * node. */
 void admin_message(struct admin *a, struct now now, struct message *m);
 
-/* Is called by control with a schema that lacks tables of the one before. True when what they hold
- * is being kept first: then control_go_on() is called when that is done. The driver carries what is
- * in a->out afterwards. */
-bool admin_before_schema(struct admin *a, struct now now, struct schema *was, struct schema *is);
-/* Is called by control before it proposes such a schema: see control_listener.check_loss. */
+/* Is control_listener.check_loss. The driver carries what is in a->out afterwards. */
 bool admin_check_loss(struct admin *a, struct now now, const struct schema *was,
                       const struct schema *is, struct message_change *m);
 

@@ -18,6 +18,11 @@ struct bytes admin_note_kept(struct admin *a, const struct snapshot_list *all, s
 /* Tells the shards what to keep, which follows from the snapshots that are there now, and goes on
  * with then(). In auto_snapshot.c. */
 void admin_tell_kept(struct admin_request *r, admin_route *then);
+/* When admin_take_auto_snapshots() is to be called. Both are in auto_snapshot.c. */
+struct mono_us admin_auto_snapshots_due(const struct admin *a);
+void admin_take_auto_snapshots(struct admin *a);
+/* Describes the pending automatic snapshots if they are overdue, and otherwise returns NULL. */
+json_t *admin_overdue_snapshots(const struct admin *a);
 /* Returns a map from "keyspace.table" to its bytes in all snapshots, as a uint64_t in the request's
  * arena. The caller frees the map. */
 struct map snapshot_sizes(struct admin_request *r);

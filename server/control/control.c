@@ -143,7 +143,8 @@ static err_t start_metadata(struct control *c, struct schema *schema, struct fai
         .barred_marks = metadata_barred_marks,
         .keep_features = c->options.keep_features,
         .holds_features = c->options.holds_features,
-        .keeps_before_loss = c->options.keeps_before_loss,
+        .takes_snapshots = c->options.takes_snapshots,
+        .now = c->now,
     };
     return metadata_open(&o, c->options.load, c->options.ctx, schema, &c->metadata, fail);
 }
@@ -209,11 +210,9 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
     if (o->check_access)
         TRY(o->check_access(o->access_ctx, metadata_current(c->metadata), &c->options.superuser,
                             fail));
-    const struct metadata_state *before_loss = metadata_before_loss(c->metadata);
-    control_make_view(c, before_loss ? before_loss : metadata_current(c->metadata));
-    c->served_epoch = c->view->epoch; /* shards and lanes begin with it */
-    c->view_is_old |= before_loss != NULL;
-    c->floor.has_no_shards = before_loss || control_awaits_floor(c);
+    control_make_view(c, metadata_current(c->metadata));
+    c->served_epoch = c->shown_epoch = c->view->epoch; /* shards and lanes begin with it */
+    c->floor.has_no_shards = control_awaits_floor(c);
     control_settle(c);
     return OK;
 }
@@ -223,6 +222,7 @@ void control_go_online(struct control *c, struct now now)
     c->now = now;
     c->started = now.mono;
     c->floor.has_no_shards = false;
+    c->losses.wait_ends.us = 0;
 }
 
 void control_free(struct control *c)
@@ -237,6 +237,7 @@ void control_free(struct control *c)
     room_free(c);
     ensure(control_is_idle(c));
     list_for_each_safe(it, tmp, &c->answers) free(container_of(it, struct later, link));
+    losses_free(c);
     metadata_free(c->metadata);
     gossip_free(c->gossip);
     if (c->told)
@@ -270,53 +271,40 @@ static void send_view(struct control *c, uint32_t i, uint16_t to)
         .events = c->events,
         .events_count = c->events_count,
     };
+    losses_put(c, &c->messages[i]);
     message_push(&c->out, &c->messages[i].head);
 }
 
-/* Somebody has something to do before the shards lose what the schema has lost. */
-static bool is_held(struct control *c)
+static bool prepare_view(struct control *c)
 {
     const struct metadata_state *s = metadata_current(c->metadata);
-    if (c->listener.before_schema && s && s->epoch > c->before_epoch && !c->held) {
-        c->before_epoch = s->epoch;
-        c->held = c->view->schema != s->schema &&
-                  c->listener.before_schema(c->listener.ctx, c->now, c->view->schema, s->schema);
-    }
-    return c->held;
-}
-
-void control_go_on(struct control *c, struct now now)
-{
-    if (!c->held)
-        return;
-    c->now = now;
-    c->held = false;
-    control_settle(c);
-}
-
-static bool forget_before_loss(struct control *c)
-{
-    err_t err = metadata_forget_before_loss(c->metadata);
-    if (err != OK && !c->cannot_forget)
+    err_t err = losses_prepare_view(c, s ? s->epoch : 0);
+    if (err != OK && !c->losses.has_failed)
         control_log(c, EVENT_CLUSTER, EVENT_WARN,
-                    "the node's state cannot be written (%s): until it can, this node serves the "
-                    "schema before the last DROP or TRUNCATE",
+                    "the node's state cannot be written (%s): until it can, this node keeps its "
+                    "present view of the cluster",
                     err_name(err));
-    c->cannot_forget = err != OK;
+    c->losses.has_failed = err != OK;
     return err == OK;
 }
 
-/* A schema that loses tables makes the shards flush, which must not begin after their drain. The
- * drain comes only after the changes of this node's clients are answered. */
+/* A schema that loses tables makes the shards flush, which must not begin after their drain. */
 static bool is_left_to_next_start(const struct control *c)
 {
-    return c->is_shut_down && metadata_before_loss(c->metadata) && list_empty(&c->changes);
+    const struct metadata_state *s = metadata_current(c->metadata);
+    if (!c->is_shut_down || control_delays_drain(c) || s == NULL)
+        return false;
+    struct schema_changes changes = schema_changes(c->view->schema, s->schema);
+    for (const struct table *was, *is; schema_next_change(&changes, &was, &is);)
+        if (was && table_is_lost(was, is))
+            return true;
+    return false;
 }
 
 static void maybe_publish(struct control *c)
 {
-    if (!c->view_is_old || c->pending || is_left_to_next_start(c) || is_held(c) ||
-        !forget_before_loss(c))
+    if (!c->view_is_old || c->pending || is_left_to_next_start(c) || losses_hold_view(c) ||
+        !prepare_view(c))
         return;
     control_make_view(c, metadata_current(c->metadata));
     uint32_t shards = c->node->topology.shards, n = 0;
@@ -341,9 +329,14 @@ static void handle_view_reply(struct control *c)
     ensure(c->pending > 0);
     if (--c->pending)
         return;
-    bool fresh = c->served_epoch != c->view->epoch ||
-                 !uuid_equal(&c->announced_schema, view_schema_version(c->view));
-    c->served_epoch = c->view->epoch;
+    const struct metadata_loss *awaited = losses_awaited(c);
+    uint64_t epoch = c->shown_epoch = c->view->epoch;
+    if (awaited && awaited->before->epoch < epoch)
+        epoch = awaited->before->epoch;
+    bool fresh =
+        c->served_epoch < epoch || !uuid_equal(&c->announced_schema, view_schema_version(c->view));
+    if (c->served_epoch < epoch)
+        c->served_epoch = epoch;
     if (fresh)
         announce_served(c);
 }
@@ -393,7 +386,7 @@ static void maybe_ready(struct control *c)
     if (c->failed.n || c->stage != STAGE_STARTING || metadata_current(c->metadata) == NULL ||
         metadata_self(c->metadata) == MEMBER_NONE || view_self(c->view) == NULL || c->pending ||
         c->view_is_old || is_joining(c) || superuser_is_awaited(c) || rounds_are_awaited(c) ||
-        !identity_is_settled(c))
+        !identity_is_settled(c) || losses_awaited(c))
         return;
     bool wait = false;
     if (!is_alone(c) && !has_caught_up(c, &wait))

@@ -57,9 +57,8 @@ struct control_options {
     bool ignores_missed_writes;
     /* hold_new_formats. */
     bool holds_features;
-    /* auto_snapshot. The view after control_init() may then be of metadata_before_loss(). The
-     * driver boots the shards with it, sets the listener, and calls control_go_online(). */
-    bool keeps_before_loss;
+    /* auto_snapshot. The driver must then run the admin interface, which takes the snapshots. */
+    bool takes_snapshots;
     /* The node wants so many tokens. The cluster chooses them, unless initial_tokens are given, for
      * the replication factor local_factor (allocate_tokens_for_local_replication_factor). */
     uint32_t num_tokens, local_factor;
@@ -229,8 +228,6 @@ bool control_ask_statement(struct control *c, struct now now, struct bytes text)
 /* Counts the commands that change this node's rows without pointers. While any runs, the node does
  * not release the directories that it holds (cql/schema/directory.h). */
 void control_hold_directories(struct control *c, bool begins);
-/* Publishes the schema that before_schema() held, if there is one. */
-void control_go_on(struct control *c, struct now now);
 /* Tells them and this node's clients how full its disk is. */
 void control_tell_disk(struct control *c, enum disk_usage usage);
 /* Tells the peers how much this node stores, and how much is free on its disk; 0: not known. */
@@ -336,9 +333,6 @@ struct control_listener {
      * true, the change waits for a later call of control_loss_checked(). */
     bool (*check_loss)(void *ctx, struct now now, const struct schema *was, const struct schema *is,
                        struct message_change *m);
-    /* Is told of a new schema before the shards are. If it returns true, they get the schema when
-     * control_go_on() is called. */
-    bool (*before_schema)(void *ctx, struct now now, struct schema *was, struct schema *is);
     /* Returns the reply to ADMIN_SNAPSHOTS (server/shard/admin_snapshots.h). */
     struct bytes (*snapshots)(void *ctx, struct arena *a);
     /* Returns the reply to ADMIN_RECOVERY (server/shard/admin_recovery.h). */
@@ -349,7 +343,8 @@ void control_set_listener(struct control *c, struct control_listener listener);
 /* Goes on with the change if `obstacle` is NULL, and otherwise refuses it with that text. */
 void control_loss_checked(struct control *c, struct now now, struct message_change *m,
                           const char *obstacle);
-/* Says how many tables this node's automatic snapshots keep. They take the room of new ones. */
+/* Says how many tables this node's complete automatic snapshots keep. They take the room of new
+ * ones. */
 void control_set_kept_tables(struct control *c, size_t count);
 void control_set_truncate_timeout(struct control *c, int64_t us);
 

@@ -28,7 +28,7 @@ enum { AGREEMENT_US = 10 * 1000 * 1000 };
 enum { VOTER_ABSENT_US = 3 * 1000 * 1000 };
 /* The level has so many slots on every shard; some are kept for built-in tables and for tables that
  * are being emptied. The tables of automatic snapshots have slots too. Up to KEPT_SPARE of them
- * take none from the schema. */
+ * take none from the schema. TRUNCATEs may add one for each snapshot that a node can have. */
 enum { TABLES_MAX = 15000, KEPT_SPARE = 256 };
 
 struct control_change {
@@ -88,11 +88,12 @@ err_t change_check_tables_count(const struct control *c, const struct schema *s,
 {
     if (s->by_id.count > TABLES_MAX)
         return fail_set(fail, ERR_INVALID, "A node holds at most %d tables", TABLES_MAX);
-    if (s->by_id.count + c->kept_tables_count > TABLES_MAX + KEPT_SPARE)
+    size_t kept_count = c->kept_tables_count + losses_tables_count(c);
+    if (s->by_id.count + kept_count > TABLES_MAX + KEPT_SPARE)
         return fail_set(fail, ERR_INVALID,
                         "A node holds at most %d tables, and its automatic snapshots keep %zu: "
                         "delete some with nodetool clearsnapshot on every node",
-                        TABLES_MAX, c->kept_tables_count);
+                        TABLES_MAX, kept_count);
     return OK;
 }
 

@@ -4,7 +4,7 @@
 
 #include "cql/base/list.h"
 #include "cql/schema/expiry.h"
-#include "server/control/control.h"
+#include "server/control/control_losses.h"
 #include "server/message/gather.h"
 
 struct control_change;
@@ -78,6 +78,8 @@ struct control {
     /* A reference to the view before, as events name things of it. */
     struct view *told;
     uint64_t served_epoch;
+    /* The epoch that all shards have. The one above lags while a snapshot is waited for. */
+    uint64_t shown_epoch;
     struct control_expiry expiry;
     struct review replicas, migrations;
     uint64_t migrated_epoch; /* at which no migration had anything to do */
@@ -181,11 +183,15 @@ struct control {
     struct mono_us troubles_told, troubles_began[TROUBLES_COUNT];
     struct control_listener listener;
     size_t kept_tables_count;
-    /* The epoch of the last schema that it was told of, and whether that is held. */
-    uint64_t before_epoch;
-    bool held;
+    struct control_losses {
+        struct buf told; /* the struct pending_table of the last view, with references */
+        /* No attempt has ended for the losses from this epoch on; and those are waited for. */
+        uint64_t untried_from, awaited_from;
+        struct mono_us wait_ends; /* 0: none is waited for */
+        bool holds_view;
+        bool has_failed; /* the log has said that losses_prepare_view() fails */
+    } losses;
     bool is_shut_down;
-    bool cannot_forget; /* the log has said that metadata_forget_before_loss() fails */
     enum internode_trust trust;
     struct list room_questions; /* control_room.c */
     /* control_elsewhere.c */
@@ -439,6 +445,19 @@ void missed_note_view(struct control *c, const struct view *was, struct view *is
 /* Returns the view as it would be if the planned changes of q were in the step BOTH, with one
  * reference; NULL: a range would have too many replicas. */
 struct view *control_view_with(struct control *c, const struct changes *q);
+/* Returns a reference to a view of any state. It is not published. */
+struct view *control_view_of(struct control *c, const struct metadata_state *s);
+
+/* control_losses.c */
+/* Must succeed before the shards get the view of that epoch, whose messages losses_put() fills. */
+err_t losses_prepare_view(struct control *c, uint64_t epoch) MUST_USE;
+void losses_put(const struct control *c, struct message_view *m);
+/* Returns the oldest loss whose snapshot is waited for, or NULL. */
+const struct metadata_loss *losses_awaited(struct control *c);
+/* True if the next view has to wait for it. */
+bool losses_hold_view(struct control *c);
+size_t losses_tables_count(const struct control *c);
+void losses_free(struct control *c);
 
 /* Notes that gossip has news of a node, so that the next view has it made anew. */
 void control_note_heard(struct control *c, const struct uuid *host_id);

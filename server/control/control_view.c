@@ -342,12 +342,18 @@ static struct metadata_streams streams_for(const struct control *c, const struct
     return rules;
 }
 
-void control_make_view(struct control *c, const struct metadata_state *s)
+struct view *control_view_of(struct control *c, const struct metadata_state *s)
 {
     struct arena a;
     arena_init(&a, 4096);
     struct view *v = new_view(c, s, &a);
     arena_free(&a);
+    return v;
+}
+
+void control_make_view(struct control *c, const struct metadata_state *s)
+{
+    struct view *v = control_view_of(c, s);
     make_events(c, c->view, v);
     missed_note_view(c, c->view, v);
     moves_note_passed(c);

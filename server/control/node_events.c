@@ -22,19 +22,26 @@ static struct event *event_new(struct wall_us at, enum event_kind kind, enum eve
     return e;
 }
 
-static void record(struct node_events *l, struct now now, enum event_kind kind,
-                   enum event_level level, const char *text)
+void node_events_add_always(struct node_events *l, struct now now, enum event_kind kind,
+                            enum event_level level, const char *text)
 {
     struct event_stream *s = &l->streams[kind][level];
     struct event *copy = event_new(now.wall, kind, level, text);
     buf_put(&l->unwritten, &copy, sizeof copy);
-    s->busy_until.us =
-        (s->busy_until.us > now.mono.us ? s->busy_until.us : now.mono.us) + EVENTS_PERIOD_US;
     if (level == EVENT_ROUTINE)
         return;
     free(s->kept[s->next]);
     s->kept[s->next] = event_new(now.wall, kind, level, text);
     s->next = (s->next + 1) % EVENTS_KEPT;
+}
+
+static void record(struct node_events *l, struct now now, enum event_kind kind,
+                   enum event_level level, const char *text)
+{
+    struct event_stream *s = &l->streams[kind][level];
+    s->busy_until.us =
+        (s->busy_until.us > now.mono.us ? s->busy_until.us : now.mono.us) + EVENTS_PERIOD_US;
+    node_events_add_always(l, now, kind, level, text);
 }
 
 static bool has_room(const struct event_stream *s, struct now now, int events)

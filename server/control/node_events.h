@@ -36,6 +36,9 @@ struct node_events {
 const char *name_of_event_kind(enum event_kind kind);
 void node_events_add(struct node_events *l, struct now now, enum event_kind kind,
                      enum event_level level, const char *text);
+/* Adds an event that must not be left out. It does not count toward the rate. */
+void node_events_add_always(struct node_events *l, struct now now, enum event_kind kind,
+                            enum event_level level, const char *text);
 /* Reports the events that were left out, once the rate allows it. */
 void node_events_tick(struct node_events *l, struct now now);
 /* Calls write() for each event that was added since the last call, the oldest first. */

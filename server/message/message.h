@@ -330,6 +330,9 @@ struct message_view {
     struct view *view;
     const struct view_event *events;
     uint32_t events_count;
+    /* For store_set_pending(). */
+    const struct pending_table *pending;
+    size_t pending_count;
 };
 
 /* VERB_BEHIND: a lane tells control, one way, that a peer has a later epoch than this node. */

@@ -3,6 +3,7 @@
 
 #include "server/backup/rows/backup.h"
 #include "server/backup/rows/comparisons.h"
+#include "server/control/control_losses.h"
 #include "server/parts/batch_replay.h"
 #include "server/parts/counters.h"
 #include "server/parts/damage.h"
@@ -68,6 +69,13 @@ static err_t get_optional(struct store *state, const char *key, struct arena *a,
  * 0.2.4 checks that too, so without this key a rollback would lose an automatic snapshot. */
 #define KEEPER_KEY "before_loss_generation"
 
+static err_t put_generation(struct store *state, struct bytes value)
+{
+    const struct store_state both[] = {{bytes_str("generation"), value},
+                                       {bytes_str(KEEPER_KEY), value}};
+    return store_state_put_all(state, both, 2);
+}
+
 /* Sets o->generation and stores it. It erases a state before a loss that is not valid any more. */
 static err_t next_generation(struct store *state, struct arena *a, struct now now,
                              struct control_options *o, struct fail *fail)
@@ -79,14 +87,11 @@ static err_t next_generation(struct store *state, struct arena *a, struct now no
     o->generation = gossip_next_generation(last.n == 4 ? load_be32(last.p) : 0, now.wall);
     uint8_t value[4];
     store_be32(value, o->generation);
-    const struct store_state both[] = {{bytes_str("generation"), bytes_of(value, 4)},
-                                       {bytes_str(KEEPER_KEY), bytes_of(value, 4)}};
     err_t err = OK;
     if (before_loss.n && !bytes_equal(keeper, last))
         err = store_state_put(state, bytes_str(METADATA_BEFORE_LOSS_KEY), bytes_str(""));
     if (err == OK)
-        err = o->keeps_before_loss ? store_state_put_all(state, both, 2)
-                                   : store_state_put(state, both[0].key, both[0].value);
+        err = put_generation(state, bytes_of(value, 4));
     return err == OK ? OK : fail_set(fail, err, "cannot write the node's state: %s", err_name(err));
 }
 
@@ -95,7 +100,8 @@ static err_t persist(void *ctx, struct bytes key, struct bytes value)
 {
     const struct machines *m = ctx;
     room_note_state(m->node->room, value.n);
-    return store_state_put(m->state, key, value);
+    return bytes_equal_str(key, "generation") ? put_generation(m->state, value)
+                                              : store_state_put(m->state, key, value);
 }
 
 static err_t keep_features(void *ctx, uint32_t features)
@@ -172,6 +178,9 @@ err_t boot_log(struct machines *m, struct store **stores, struct schema *schema,
                struct replay_result *out, struct fail *fail)
 {
     uint32_t shards = m->node->topology.shards;
+    *out = (struct replay_result){0};
+    if (m->control)
+        TRY(control_losses_boot(m->control, stores, fail));
     for (uint32_t i = 0; i < shards; i++)
         store_set_schema(stores[i], schema);
     if (m->vectors.directory) {
@@ -180,7 +189,6 @@ err_t boot_log(struct machines *m, struct store **stores, struct schema *schema,
         m->vectors.seed = m->random(m->ctx);
         m->node->vector_upkeep = vector_upkeep_open(&m->vectors, schema, stores, shards);
     }
-    *out = (struct replay_result){0};
     struct commitlog_options all = *o;
     all.replay_threads = m->loops_count;
     all.schema = schema;

@@ -177,15 +177,6 @@ static err_t snapshot_end(void *ctx, const char *path, const struct snapshot_man
     return err;
 }
 
-static err_t snapshot_try_out(void *ctx, const struct snapshot_manifest *manifest, struct bytes cql,
-                              struct bytes schema, struct fail *fail)
-{
-    reserve_lend(share_of(ctx), RESERVE_FOR_SNAPSHOT);
-    err_t err = snapshots_try_out(directory(ctx), manifest, cql, schema, fail);
-    reserve_take_back(share_of(ctx));
-    return err;
-}
-
 static err_t snapshot_sync_places(void *ctx, const struct snapshot_manifest *manifest,
                                   struct fail *fail)
 {
@@ -226,7 +217,6 @@ static err_t snapshot_check_listed(void *ctx, const char *tag, struct fail *fail
 static const struct admin_snapshots admin_snapshots = {
     .begin = snapshot_begin,
     .end = snapshot_end,
-    .try_out = snapshot_try_out,
     .sync_dumps = snapshots_sync_dumps,
     .sync_places = snapshot_sync_places,
     .remove = snapshot_remove,

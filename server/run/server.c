@@ -13,7 +13,6 @@
 #include "server/objects/s3/http_client.h"
 #include "server/os/log.h"
 #include "server/os/monotonic.h"
-#include "server/parts/upkeep.h"
 #include "server/repairer/parts.h"
 #include "server/run/admin_http.h"
 #include "server/run/alive.h"
@@ -163,19 +162,6 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
         store_runs_pause(stores[i], NULL, !s->config->compacts_from_start);
     }
     return OK;
-}
-
-/* What earlier lives of the process were told to keep of dropped tables. */
-static void keep_tables(struct server *s, struct store **stores, uint32_t count)
-{
-    snapshots_sweep(s->directory);
-    struct arena a;
-    arena_init(&a, 0);
-    struct snapshot_list all = snapshots_list(s->directory, &a);
-    struct bytes kept = snapshot_list_kept(&all, &a);
-    for (uint32_t i = 0; i < count; i++)
-        upkeep_keep(stores[i], kept);
-    arena_free(&a);
 }
 
 /* --- What the node keeps of itself ------------------------------------------------------------ */
@@ -629,14 +615,6 @@ static void admin_answered(struct sender *sender, struct message *m)
     send_questions(s);
 }
 
-static bool before_schema(void *ctx, struct now now, struct schema *was, struct schema *is)
-{
-    struct server *s = ctx;
-    bool held = admin_before_schema(&s->admin, now, was, is);
-    send_questions(s);
-    return held;
-}
-
 static bool check_loss(void *ctx, struct now now, const struct schema *was, const struct schema *is,
                        struct message_change *m)
 {
@@ -672,7 +650,6 @@ static err_t open_admin(struct server *s, struct fail *fail)
         .ctx = s,
         .address = s->config->admin_port ? s->config->admin_address : NULL,
         .port = s->config->admin_port,
-        .auto_snapshot = s->config->auto_snapshot,
         .auto_snapshot_ttl_us = s->config->auto_snapshot_ttl_us,
         .lacks_reflinks = s->config->snapshot_reflinks && kv_clone_is_unsupported(s->directory),
         .s3 = &s->config->s3,
@@ -684,8 +661,8 @@ static err_t open_admin(struct server *s, struct fail *fail)
     };
     admin_init(&s->admin, &o, thread_clocks());
     s->machines.admin = &s->admin_sender;
-    control_set_listener(control, (struct control_listener){check_loss, before_schema, snapshots_of,
-                                                            recovery_of, s});
+    control_set_listener(control,
+                         (struct control_listener){check_loss, snapshots_of, recovery_of, s});
     if (s->admin_http == NULL)
         return OK;
     TRY(admin_http_open(s->admin_http, s->config, &s->admin, send_questions, s, &s->arena, fail));
@@ -760,7 +737,8 @@ static err_t open_state(struct server *s, struct directory *d, struct store **st
     tune_malloc(false);
     TRY(rolled_back_check(d->path, s->config->rolled_back_start, m->state, thread_clocks(),
                           rolled_back, fail));
-    keep_tables(s, stores, d->shards);
+    snapshots_sweep(s->directory);
+    snapshots_keep_tables(s->directory, stores, d->shards);
     fill_node(s, d);
     warn_of_few_shards(s);
     TRY(open_keys(s, fail));
@@ -775,7 +753,7 @@ static err_t open_state(struct server *s, struct directory *d, struct store **st
     control.check_access = check_access;
     control.access_ctx = s;
     control.sends_pulses = true;
-    control.keeps_before_loss = s->config->auto_snapshot;
+    control.takes_snapshots = s->config->auto_snapshot;
     if (has_private_address(s))
         control.private_address = listen_address(s);
     if (s->config->prefer_local) {

@@ -164,6 +164,7 @@ static __attribute__((noinline)) void take_request(struct shard *s, struct messa
     case VERB_DENYLIST: execute_take_denylist(&s->host, m); return;
     case VERB_VIEW: {
         struct message_view *x = container_of(m, struct message_view, head);
+        store_set_pending(s->store, x->pending, x->pending_count);
         if (x->view->schema != s->host.schema)
             store_set_schema(s->store, x->view->schema);
         shard_horizons_follow(s, x->view);

@@ -1,8 +1,10 @@
 """A full disk: writes are refused with a clear error, reads go on, and writes again when space
 returns. So it is with a shard that has reached level_map_size."""
 
+import contextlib
 import os
 import pathlib
+import re
 import struct
 import subprocess
 import tempfile
@@ -127,6 +129,34 @@ def test_start_on_a_full_disk(make_node, small_disk):
         node.log.unlink(missing_ok=True)
 
 
+@pytest.mark.slow
+def test_clearsnapshot_gives_up_rows_that_cannot_be_flushed(make_node):
+    node = make_node('--shards', '1', '--memtable-heap-space', '256MiB',
+                     '--level-map-size', '1GiB')
+    c = node.start().connect()
+    c.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
+            "'replication_factor': 1}")
+    c.query('CREATE TABLE ks.t (k int PRIMARY KEY, v blob)')
+    insert = c.prepare('INSERT INTO ks.t (k, v) VALUES (?, ?)')
+    for k in range(40):
+        c.execute(insert, [struct.pack('>i', k), os.urandom(500_000)])
+    node.kill()
+    node.options[-1] = '16MiB'
+    c = node.start().connect()
+    c.query('TRUNCATE ks.t')
+    tag = re.search(r'(truncated-\S+) has not been written: .*flushed',
+                    nodetool(node, 'health', status=1))[1]
+    nodetool(node, 'clearsnapshot', '-t', tag)
+
+    def takes_writes():
+        with contextlib.suppress(cqlwire.CqlError):
+            return c.query('INSERT INTO ks.t (k) VALUES (-1)') or True
+
+    clusters.eventually(takes_writes, 60, 'a write')
+    nodetool(node, 'flush')
+    assert len(c.query('SELECT k FROM ks.t').rows) == 1
+
+
 @pytest.mark.parametrize('way', ['TRUNCATE ks.big', 'DROP TABLE ks.big', 'clearsnapshot'])
 @pytest.mark.slow
 def test_full_level(make_node, way):
@@ -164,8 +194,6 @@ def test_full_level(make_node, way):
     assert 'space' in nodetool(node, 'flush', status=1)
     assert not takes_writes()
     assert 'shard 0 has reached level_map_size' in nodetool(node, 'health', status=1)
-    with pytest.raises(cqlwire.CqlError, match='cannot be flushed.*space.*allow_auto_snapshot'):
-        c.query('TRUNCATE ks.other')
     if way == 'clearsnapshot':
         assert node.terminate() == 0  # what finds no room is left to the log
         c = node.start().connect()

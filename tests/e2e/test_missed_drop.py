@@ -44,8 +44,8 @@ def insert(cluster, node, table):
 
 
 def interrupted(make_cluster, tmp_path, founder=None, program=None):
-    """Returns a cluster and its node that was killed after it had stored the DROP of ks.t. The node
-    misses the rehearsal, and its flush hangs, so its rows are only in the commit log."""
+    """Returns a cluster and its node that was killed after it had stored the DROP of ks.t.
+    Its flush hangs, so its rows are only in the commit log."""
     faults = Faults(tmp_path)
     cluster = make_cluster({'dc1': 3}, 'hold_new_formats=true', program=founder)
     first, _, node = cluster.nodes
@@ -117,6 +117,44 @@ def test_the_previous_release_takes_the_snapshot_after_a_rollback(make_cluster, 
     assert keys(cluster, node, 'later') == list(range(ROWS))
     for each in cluster.nodes:
         restore(each)
+    assert keys(cluster, node, 't') == list(range(ROWS))
+
+
+@pytest.mark.long
+def test_the_next_release_takes_the_snapshot_after_an_upgrade(make_cluster, tmp_path,
+                                                              earlier):  # noqa: F811
+    cluster, node = interrupted(make_cluster, tmp_path, founder=earlier, program=earlier)
+    cluster.use(helenus.binary())
+    cluster.start(node)
+    for each in cluster.nodes:
+        restore(each)
+    assert keys(cluster, node, 't') == list(range(ROWS))
+
+
+@pytest.mark.long
+def test_a_rollback_waits_for_an_overdue_snapshot(make_cluster, earlier):  # noqa: F811
+    """The previous release would delete the rows, so it must not start."""
+    cluster = make_cluster({'dc1': 1}, 'hold_new_formats=true', program=earlier)
+    node, = cluster.nodes
+    cluster.stop()
+    cluster.use(helenus.binary())
+    cluster.start()
+    create(cluster, node)
+    insert(cluster, node, 't')
+    obstacle = cluster.directory / node / 'data/snapshots'
+    obstacle.write_text('not a directory')
+    cluster.wire(node).query('DROP TABLE ks.t')
+    cluster.stop()
+    obstacle.unlink()
+    cluster.use(earlier)
+    assert cluster.launch(node).wait(60) != 0
+    assert 'written by a newer version' in cluster.log_text(node)
+    cluster.use(helenus.binary())
+    cluster.start()
+    cluster.stop()
+    cluster.use(earlier)
+    cluster.start()
+    restore(node)
     assert keys(cluster, node, 't') == list(range(ROWS))
 
 

@@ -1,9 +1,11 @@
 """Snapshots, taken back, and what checks and rewrites the files: nodetool snapshot, listsnapshots,
 clearsnapshot, restoresnapshot, compact, verify, scrub."""
 
+import collections
 import json
 import re
 import shutil
+import signal
 import subprocess
 import time
 
@@ -187,44 +189,72 @@ def test_a_keyspace_of_many_tables_is_kept(make_node, count):
     assert len(content(c, f'ks.t{count - 1}')) == 1
 
 
-def test_nothing_is_deleted_if_a_node_cannot_keep_it(make_cluster):
-    cluster = make_cluster({'dc1': 2})
-    first, second = cluster.nodes
-    c = cluster.wire(first)
-    fill(c, rows=500)
-    before = content(c)
-    obstacle = cluster.directory / second / 'data/snapshots'
+def is_overdue(node):
+    return 'snapshot_overdue' in subprocess.run([program(), '-p', str(node.admin_port), 'health'],
+                                                capture_output=True, text=True, timeout=60).stdout
+
+
+def test_rows_stay_until_their_snapshot_can_be_written(make_node):
+    node = make_node('--shards', '2').start()
+    c = node.connect()
+    fill(c, 'unwanted', rows=10)
+    fill(c, 'older', rows=10)
+    c.query('DROP TABLE older.t')
+    fill(c, rows=100)
+    nodetool(node, 'flush')
+    obstacle = node.directory / 'snapshots'
+    moved = obstacle.rename(node.directory / 'moved')
     obstacle.write_text('not a directory')
-    cure = 'ALTER TABLE ks.t WITH allow_auto_snapshot = false'
-    for statement in 'TRUNCATE ks.t', 'DROP TABLE ks.t', 'DROP KEYSPACE ks':
-        with pytest.raises(cqlwire.CqlError, match=f'{second} cannot keep.*{cure}'):
-            c.query(statement)
-    assert content(c) == before
-    assert not list((cluster.directory / first / 'data/snapshots').iterdir())
-    c.query(cure)
+    c.query("INSERT INTO ks.t (k, c, v) VALUES (-1, 0, 'in memory')")
+    first = content(c)
+    c.query('TRUNCATE ks.t')
+    assert content(c) == []
+    c.query("INSERT INTO ks.t (k, c, v) VALUES (-2, 0, 'second')")
+    second = content(c)
     c.query('DROP KEYSPACE ks')
+    c.query('DROP TABLE unwanted.t')
+    fill(c, rows=0)
+    assert is_overdue(node) and not listed(node)
+    nodetool(node, 'clearsnapshot', '--all', '--', 'unwanted')
+    assert 'was given up by clearsnapshot' in node.log.read_text()
+    node.kill()
+    c = node.start().connect()
+    assert is_overdue(node) and content(c) == []
+    nodetool(node, 'flush')
+    node.process.send_signal(signal.SIGSTOP)  # it must not see a directory that is empty
+    obstacle.unlink()
+    moved.rename(obstacle)
+    node.process.send_signal(signal.SIGCONT)
+    clusters.eventually(lambda: not is_overdue(node))
+    older, dropped, truncated = sorted(key[0] for key in listed(node))
+    assert ': 10 rows' in nodetool(node, 'restoresnapshot', '-t', older)
+    nodetool(node, 'restoresnapshot', '-t', dropped)
+    assert content(c) == second
+    c.query('TRUNCATE ks.t')
+    nodetool(node, 'restoresnapshot', '-t', truncated)
+    assert content(c) == first
 
 
-def test_a_table_with_a_stream_stays_if_it_cannot_be_kept(make_cluster):
+def test_delete_table_leaves_a_snapshot(make_cluster):
     cluster = make_cluster({'dc1': 1}, f'dynamodb_port={dynamo.PORT}')
     node, = cluster.nodes
-    c, db = cluster.wire(node), dynamo.client(dynamo.url_of(node))
+    db = dynamo.client(dynamo.url_of(node))
     dynamo.create(db, 'items', {'p': 'S'},
                   StreamSpecification={'StreamEnabled': True, 'StreamViewType': 'KEYS_ONLY'})
     db.put_item(TableName='items', Item={'p': dynamo.S('before')})
-    (cluster.directory / node / 'data/snapshots').write_text('not a directory')
-    with pytest.raises(cqlwire.CqlError, match='cannot keep'):
-        c.query('DROP TABLE dynamodb.items')
-    with pytest.raises(db.exceptions.ClientError, match='cannot keep'):
-        db.delete_table(TableName='items')
-    db.put_item(TableName='items', Item={'p': dynamo.S('after')})
-    c.query('ALTER TABLE dynamodb.items WITH allow_auto_snapshot = false')
+    obstacle = cluster.directory / node / 'data/snapshots'
+    obstacle.write_text('not a directory')
     db.delete_table(TableName='items')
-    assert db.list_tables()['TableNames'] == []
+    clusters.eventually(lambda: db.list_tables()['TableNames'] == [])
+    obstacle.unlink()
+    clusters.eventually(lambda: 'dropped-' in at(node, 'listsnapshots'))
+    at(node, 'restoresnapshot', '-t', re.search(r'dropped-\S+', at(node, 'listsnapshots'))[0])
+    assert db.scan(TableName='items')['Items'] == [{'p': dynamo.S('before')}]
 
 
 @pytest.mark.slow
-def test_a_drop_is_refused_while_the_flush_hangs(make_node, tmp_path):
+@pytest.mark.parametrize('is_killed', [False, True])
+def test_a_flush_that_hangs_only_delays_the_snapshot(make_node, tmp_path, is_killed):
     faults = Faults(tmp_path)
     node = make_node('--shards', '2', '--loops', '1').start(env=faults.environment)
     c = node.connect()
@@ -232,44 +262,47 @@ def test_a_drop_is_refused_while_the_flush_hangs(make_node, tmp_path):
     written = content(c)
     with faults.stuck(node.process.pid, 'jobs'):
         clusters.eventually(lambda: faults.get('thread_has_stopped'))
-        with pytest.raises(cqlwire.CqlError, match='flush of the newest rows has not ended'):
-            c.query('DROP KEYSPACE ks')
-    c.query('DROP KEYSPACE ks')
+        c.query('DROP KEYSPACE ks')
+        fill(c, rows=0)
+        assert content(c) == [] and not listed(node)
+        if is_killed:
+            node.kill()
+            c = node.start().connect()
+    clusters.eventually(lambda: listed(node))
     tag, = {key[0] for key in listed(node)}
     nodetool(node, 'restoresnapshot', '-t', tag)
     assert content(c) == written
 
 
-@pytest.mark.long
-@pytest.mark.parametrize('is_killed', [False, True])
-def test_a_slow_flush_does_not_cost_the_automatic_snapshot(make_cluster, tmp_path, is_killed):
-    """The node misses the rehearsal, so it learns of the DROP when that is decided."""
-    faults = Faults(tmp_path)
-    cluster = make_cluster({'dc1': 3})
-    first, _, node = cluster.nodes
-    cluster.stop(node)
-    cluster.start(node, env=faults.environment)
-    session = cluster.session(node)
-    cluster.keyspace(session, 'ks')
-    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY)')
-    session.execute(clusters.statement('INSERT INTO ks.t (k) VALUES (1)', 'ALL'))
-    at(node, 'flush')
-    at(node, 'garbagecollect')  # a walk that got stuck would keep the flush from beginning
-    session.execute(clusters.statement('INSERT INTO ks.t (k) VALUES (2)', 'ALL'))
-    with faults.stuck(cluster.pid(node), 'jobs'):
-        clusters.eventually(lambda: faults.get('thread_has_stopped'))
-        at(node, 'disablegossip')
-        clusters.eventually(lambda: 'DN ' in at(first, 'status'))
-        cluster.wire(first).query('DROP KEYSPACE ks')
-        at(node, 'enablegossip')
-        clusters.eventually(lambda: 'dropped-' in at(node, 'listsnapshots'), 60)
-        if is_killed:
-            cluster.kill(node)
-            cluster.start(node)
-    tag = re.search(r'^dropped-\S+', at(node, 'listsnapshots'), re.M)[0]
-    assert 'may lack the newest writes' in at(node, 'restoresnapshot', '-t', tag, status=2)
-    rows = cluster.session(first).execute(clusters.statement('SELECT k FROM ks.t', 'ALL'))
-    assert len(list(rows)) == (1 if is_killed else 2)
+@pytest.mark.slow
+def test_snapshots_displace_only_their_namesakes(make_node):
+    node = make_node('--shards', '1').start()
+    c = node.connect()
+    fill(c, 'shop', rows=1)
+    fill(c, tables=('scratch', 'other', 'last', 'empty'), rows=0)
+    c.query('DROP TABLE shop.t')
+
+    def truncate(table, times=1):
+        for _ in range(times):
+            c.query(f'INSERT INTO ks.{table} (k, c) VALUES (1, 1)')
+            c.query(f'TRUNCATE ks.{table}')
+
+    def counts():
+        return collections.Counter(key[2] for key in listed(node))
+
+    truncate('scratch')
+    oldest, = {key[0] for key in listed(node) if key[2] == 'scratch'}
+    truncate('scratch', 256)
+    assert counts() == {'t': 1, 'scratch': 256}
+    assert f'snapshot {oldest} was deleted' in node.log.read_text()
+    truncate('other', 256)
+    assert counts() == {'t': 1, 'scratch': 256, 'other': 255}
+    with pytest.raises(cqlwire.CqlError, match='limit of 512 automatic snapshots.*clearsnapshot'):
+        truncate('last')
+    assert len(content(c, 'ks.last')) == 1
+    c.query('DROP TABLE ks.empty')
+    nodetool(node, 'clearsnapshot', '--all', '--', 'shop')
+    c.query('DROP TABLE ks.last')
 
 
 @pytest.mark.slow

@@ -1,4 +1,5 @@
 /* See health.h. Each check says what is wrong in one line, and in another what to do about it. */
+#include "server/admin/admin_priv.h"
 #include "server/admin/dashboard/hour.h"
 #include "server/admin/health/health_priv.h"
 #include "server/admin/members.h"
@@ -522,6 +523,15 @@ static void judge_reflinks(struct judge *j)
              "snapshots, or want them to be full copies, set snapshot_reflinks to false");
 }
 
+static void judge_snapshots(struct judge *j)
+{
+    json_t *text = admin_overdue_snapshots(j->a);
+    if (text)
+        note(j, HEALTH_WARN, ITEM_snapshot_overdue, text,
+             "The node keeps the rows and tries again, so remove the cause. To delete the rows "
+             "instead, run nodetool clearsnapshot -t with that name");
+}
+
 /* With an archive_command nothing else takes them away, as in Cassandra. */
 static void judge_audit(struct judge *j)
 {
@@ -719,6 +729,7 @@ static void judge_all(struct judge *j)
     judge_admission(j);
     judge_other_cluster(j);
     judge_disk(j);
+    judge_snapshots(j);
     judge_reflinks(j);
     judge_audit(j);
     judge_members(j);

@@ -4,8 +4,20 @@
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/route_snapshot.h"
+#include "server/control/node_events.h"
+
+#include <errno.h>
+#include <stdio.h>
 
 enum { RETRY_MS = 60 * 1000, SNAPSHOT_LOOK_MS = 3600 * 1000 };
+
+void snapshot_log_deletion(struct admin *a, const char *tag, const char *what)
+{
+    char text[EVENT_TEXT_BYTES];
+    snprintf(text, sizeof text, "snapshot %s %s", tag, what);
+    node_events_add_always(control_node_events(a->control), a->now, EVENT_DELETION, EVENT_INFO,
+                           text);
+}
 
 static void empty_trash(void *arg)
 {
@@ -45,9 +57,14 @@ static err_t clear(struct admin_request *r, const struct snapshot_manifest *m, s
 {
     struct snapshot_manifest part = *m;
     part.tables = snapshot_asked_tables(r, m);
-    if (part.tables.count == m->tables.count)
-        return files(r)->remove(ctx_of(r), m->directory, fail);
-    return part.tables.count ? files(r)->remove_tables(ctx_of(r), &part, fail) : OK;
+    if (part.tables.count == m->tables.count) {
+        TRY(files(r)->remove(ctx_of(r), m->directory, fail));
+        snapshot_log_deletion(r->admin, m->tag, "was deleted by clearsnapshot");
+    } else if (part.tables.count) {
+        TRY(files(r)->remove_tables(ctx_of(r), &part, fail));
+        snapshot_log_deletion(r->admin, m->tag, "was deleted in part by clearsnapshot");
+    }
+    return OK;
 }
 
 static void removal_told(struct admin_request *r)
@@ -94,7 +111,9 @@ void route_clearsnapshot(struct admin_request *r)
         return;
     }
     struct snapshot_list all = snapshot_list_all(r->admin, &r->arena);
-    err_t err = OK;
+    err_t err = snapshot_clear_pending(r, tag, limit_ms, &fail);
+    if (err == OK && all.error && all.error != ENOTDIR) /* a plain file has nothing to clear */
+        err = fail_set(&fail, ERR_IO, SNAPSHOT_PARTIAL_TEXT, strerror(all.error));
     snapshot_list_for_each (m, &all)
         if (err == OK && (tag == NULL || strcmp(tag, m->tag) == 0) && m->created_ms < limit_ms)
             err = clear(r, m, &fail);
@@ -129,9 +148,11 @@ void admin_expire_snapshots(struct admin *a)
     const struct admin_driver *d = a->options.driver;
     int64_t next_ms = SNAPSHOT_LOOK_MS; /* clocks may be set */
     struct arena arena;
-    bool any = false;
     arena_init(&arena, 0);
     struct snapshot_list all = snapshot_list_all(a, &arena);
+    bool any = a->kept_is_untold && !all.error;
+    if (all.error)
+        next_ms = RETRY_MS;
     admin_note_kept(a, &all, &arena); /* for the first time after the start */
     snapshot_list_for_each (m, &all) {
         if (m->expires_ms == 0)
@@ -144,8 +165,7 @@ void admin_expire_snapshots(struct admin *a)
         if (left_ms <= 0 && d->snapshots->remove(a->options.ctx, m->directory, &fail) != OK)
             left_ms = RETRY_MS;
         else if (left_ms <= 0)
-            control_log(a->control, EVENT_DELETION, EVENT_INFO,
-                        "snapshot %s has expired, and was deleted", m->tag);
+            snapshot_log_deletion(a, m->tag, "has expired, and was deleted");
         if (left_ms > 0 && left_ms < next_ms)
             next_ms = left_ms;
     }

@@ -48,8 +48,7 @@ static bool starts_with_keyspace(const char *table, const char *keyspace)
     return strncmp(table, keyspace, n) == 0 && table[n] == '.';
 }
 
-/* True if the request names "keyspace.table" or its keyspace, or names nothing. */
-static bool is_asked(struct admin_request *r, const char *table)
+bool snapshot_is_asked(struct admin_request *r, const char *table)
 {
     const char *const *keyspaces, *const *tables;
     size_t keyspaces_count = admin_list(r, "keyspaces", &keyspaces),
@@ -69,7 +68,7 @@ struct snapshot_tables snapshot_asked_tables(struct admin_request *r,
     struct snapshot_tables asked = {
         .items = arena_array(&r->arena, struct snapshot_table, m->tables.count)};
     snapshot_tables_for_each (t, &m->tables)
-        if (is_asked(r, t->name))
+        if (snapshot_is_asked(r, t->name))
             asked.items[asked.count++] = *t;
     return asked;
 }
@@ -184,7 +183,8 @@ static struct snapshot_tables tables_to_take(struct admin_request *r)
     struct buf all = buf_in(&r->arena);
     const struct table *t;
     for (size_t i = 0; (t = schema_next_table(s, NULL, &i));) {
-        if (!table_traits(t)->is_in_snapshots || !is_asked(r, backup_table_of(t, &r->arena).name))
+        if (!table_traits(t)->is_in_snapshots ||
+            !snapshot_is_asked(r, backup_table_of(t, &r->arena).name))
             continue;
         struct snapshot_table entry = snapshot_table_new(r, t);
         buf_put(&all, &entry, sizeof entry);
@@ -246,9 +246,9 @@ struct bytes snapshot_describe(const struct schema *s, const struct snapshot_tab
     return buf_bytes(&out);
 }
 
-static void record_ranges(struct admin_request *r, struct snapshot_manifest *m)
+static void record_ranges(struct admin_request *r, const struct view *v,
+                          struct snapshot_manifest *m)
 {
-    const struct view *v = control_view(r->admin->control);
     m->ranges = arena_array(&r->arena, struct snapshot_ranges, m->tables.count);
     snapshot_tables_for_each (t, &m->tables) {
         struct bytes keyspace = bytes_of(t->name, strcspn(t->name, "."));
@@ -261,7 +261,7 @@ static void record_ranges(struct admin_request *r, struct snapshot_manifest *m)
             names_add(&m->peers, bytes_str(uuid_text(v->members[i].host_id.b, &r->arena)));
 }
 
-struct snapshot_manifest snapshot_manifest_new(struct admin_request *r,
+struct snapshot_manifest snapshot_manifest_new(struct admin_request *r, const struct view *v,
                                                struct snapshot_tables tables, const char *tag,
                                                int64_t ttl_ms)
 {
@@ -275,7 +275,7 @@ struct snapshot_manifest snapshot_manifest_new(struct admin_request *r,
                                   .shards_count = n->topology.shards,
                                   .ignore_msb = n->topology.ignore_msb,
                                   .tables = tables};
-    record_ranges(r, &m);
+    record_ranges(r, v, &m);
     return m;
 }
 
@@ -548,7 +548,7 @@ void route_snapshot(struct admin_request *r)
     struct buf schema = buf_in(&r->arena);
     schema_encode(control_view(r->admin->control)->schema, &schema);
     *t = (struct taking){
-        .manifest = snapshot_manifest_new(r, tables, tag, ttl_ms),
+        .manifest = snapshot_manifest_new(r, control_view(r->admin->control), tables, tag, ttl_ms),
         .cql = snapshot_describe(control_view(r->admin->control)->schema, &tables, &r->arena),
         .schema = buf_bytes(&schema),
         .copy = {.tables = tables,

@@ -25,6 +25,14 @@ bool snapshot_parse_duration(struct admin_request *r, const char *value, int64_t
 /* Ends a request that has removed snapshots, once their disk space is free. It is refused unless
  * err is OK. In route_clearsnapshot.c. */
 void snapshot_end_removal(struct admin_request *r, err_t err, struct bytes message);
+/* Logs that a snapshot, or a part of it, was deleted. No rate limit applies. */
+void snapshot_log_deletion(struct admin *a, const char *tag, const char *what);
+/* Gives up the pending automatic snapshots that clearsnapshot selects: those with that tag, or with
+ * any if it is NULL, from before limit_ms. In auto_snapshot.c. */
+err_t snapshot_clear_pending(struct admin_request *r, const char *tag, int64_t limit_ms,
+                             struct fail *fail) MUST_USE;
+/* True if the request names "keyspace.table" or its keyspace, or names nothing. */
+bool snapshot_is_asked(struct admin_request *r, const char *table);
 /* True if the node can have snapshots. Otherwise the request has been refused. */
 bool snapshot_has_files(struct admin_request *r);
 /* Returns a copy of the tables that the request selects by name or by keyspace. A request that
@@ -52,6 +60,7 @@ static inline struct snapshot_holding snapshot_holding_of(const struct admin_req
     return ((const struct snapshot_holding *)(const void *)r->answers[shard].data.p)[table];
 }
 
+#define SNAPSHOT_PARTIAL_TEXT "the directory of the snapshots cannot be read: %s"
 #define SNAPSHOT_UNFLUSHED_TEXT \
     "the snapshot may lack the newest writes, because their flush was too slow or failed"
 
@@ -62,8 +71,9 @@ static inline struct snapshot_holding snapshot_holding_of(const struct admin_req
 struct snapshot_table snapshot_table_new(struct admin_request *r, const struct table *t);
 /* Returns such entries for the tables of the argument "tables" that exist. */
 struct snapshot_tables snapshot_named_tables(struct admin_request *r);
-/* Returns the manifest of a snapshot that is taken now. It never expires if ttl_ms is 0. */
-struct snapshot_manifest snapshot_manifest_new(struct admin_request *r,
+/* Returns the manifest of a snapshot that is taken now, with the ranges of that view. It never
+ * expires if ttl_ms is 0. */
+struct snapshot_manifest snapshot_manifest_new(struct admin_request *r, const struct view *v,
                                                struct snapshot_tables tables, const char *tag,
                                                int64_t ttl_ms);
 /* Returns the statements that create the tables with their keyspaces and types, as DESCRIBE prints

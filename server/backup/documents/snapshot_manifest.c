@@ -170,7 +170,7 @@ struct bytes snapshot_list_kept(const struct snapshot_list *list, struct arena *
             buf_put(&all, &kept, sizeof kept);
         }
     }
-    return (struct bytes){all.p, all.n};
+    return list->error ? BYTES_NULL : all.n ? buf_bytes(&all) : bytes_str("");
 }
 
 struct bytes snapshot_list_entries(const struct snapshot_list *list, struct arena *a)

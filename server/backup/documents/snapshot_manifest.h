@@ -17,7 +17,7 @@ struct snapshot_manifest {
     uint32_t shards_count, ignore_msb;
     /* True for an automatic snapshot, whose tables the shards keep in their own files. */
     bool is_kept;
-    /* Such a snapshot may lack the rows that were in memory, because their flush did not end. */
+    /* Releases up to 0.2.4 set this if the snapshot may lack the rows that were in memory. */
     bool is_unflushed;
     struct snapshot_tables tables;
     /* The node's ranges in each keyspace, and the host ids of the other nodes. Snapshots of earlier
@@ -66,11 +66,13 @@ void snapshot_json_remove_tables(json_t *manifest, const struct snapshot_tables 
 struct snapshot_list {
     struct snapshot_manifest *items;
     size_t count;
+    int error; /* 0, or the errno for which some snapshots may be missing */
 };
 #define snapshot_list_for_each(m, list) \
     for (struct snapshot_manifest *m = (list)->items; m && m < (list)->items + (list)->count; m++)
 
-/* Returns the tables of the automatic snapshots, as the data of ADMIN_KEEP. */
+/* Returns the tables of the automatic snapshots, as the data of ADMIN_KEEP. That is null if the
+ * list has an error. */
 struct bytes snapshot_list_kept(const struct snapshot_list *list, struct arena *a);
 /* Returns the reply to ADMIN_SNAPSHOTS. It points to the texts of the list. */
 struct bytes snapshot_list_entries(const struct snapshot_list *list, struct arena *a);

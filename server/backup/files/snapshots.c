@@ -5,6 +5,8 @@
 #include "server/backup/files/snapshot_sharing.h"
 #include "server/os/log.h"
 #include "server/os/whole_file.h"
+#include "server/parts/upkeep.h"
+#include "storage/store.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -277,28 +279,6 @@ err_t snapshots_begin(const char *data_directory, const char *tag,
     return err;
 }
 
-static err_t write_files(const char *directory, const struct snapshot_manifest *manifest,
-                         struct bytes cql, struct bytes schema, bool syncs, struct fail *fail)
-{
-    TRY(write_file(directory, "schema.cql", cql, syncs, fail));
-    TRY(write_file(directory, "schema", schema, syncs, fail));
-    return write_manifest(directory, codec_encode(snapshot_manifest_members, manifest), schema,
-                          syncs, fail);
-}
-
-err_t snapshots_try_out(const char *data_directory, const struct snapshot_manifest *manifest,
-                        struct bytes cql, struct bytes schema, struct fail *fail)
-{
-    const char *directory;
-    struct fail ignored = {.arena = fail->arena};
-    TRY(snapshots_begin(data_directory, manifest->tag, &(struct snapshot_tables){0}, &directory,
-                        fail));
-    err_t err = write_files(directory, manifest, cql, schema, false, fail);
-    if (whole_file_remove(directory, &ignored) != OK)
-        log_warn("snapshot", "%.*s", BYTES_FMT(ignored.message));
-    return err;
-}
-
 static err_t complete(const char *data_directory, const char *directory,
                       const struct snapshot_manifest *manifest, struct bytes cql,
                       struct bytes schema, const char **out, struct fail *fail)
@@ -306,7 +286,10 @@ static err_t complete(const char *data_directory, const char *directory,
     struct arena *a = fail->arena;
     const char *top = join(a, data_directory, "snapshots");
     *out = join(a, top, strrchr(directory, '/') + 1 + strlen(BEING_MADE));
-    TRY(write_files(directory, manifest, cql, schema, true, fail));
+    TRY(write_file(directory, "schema.cql", cql, true, fail));
+    TRY(write_file(directory, "schema", schema, true, fail));
+    TRY(write_manifest(directory, codec_encode(snapshot_manifest_members, manifest), schema, true,
+                       fail));
     TRY(make_places(data_directory, directory, strrchr(*out, '/') + 1, manifest, schema, fail));
     if (rename(directory, *out) != 0)
         return whole_file_fail(fail, "rename", directory);
@@ -394,19 +377,21 @@ static int is_whole(const struct dirent *e)
 }
 
 /* Appends the manifest of a directory to list, if it has one, and the places of its tables to the
- * set `listed`. */
-static void add_listed(const char *data_directory, const char *directory, struct buf *list,
-                       struct map *listed, struct arena *scratch)
+ * set `listed`. Returns the errno of a failure that may pass, or 0. */
+static int add_listed(const char *data_directory, const char *directory, struct buf *list,
+                      struct map *listed, struct arena *scratch)
 {
     struct snapshot_manifest m;
+    errno = 0;
     if (!read_manifest(directory, list->arena, &m))
-        return;
+        return errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == EIO ? errno : 0;
     snapshot_tables_for_each (t, &m.tables) {
         const char *place = snapshot_links_place(data_directory, &m, t, scratch);
         if (place)
             map_put(listed, bytes_str(place), t);
     }
     buf_put(list, &m, sizeof m);
+    return 0;
 }
 
 struct snapshot_list snapshots_list(const char *data_directory, struct arena *a)
@@ -420,8 +405,11 @@ struct snapshot_list snapshots_list(const char *data_directory, struct arena *a)
     struct names places = snapshot_links_find(data_directory, &scratch);
     const char *top = join(&scratch, data_directory, "snapshots");
     int count = scandir(top, &names, is_whole, compare_names);
+    int error = count < 0 && errno != ENOENT ? errno : 0;
     for (int i = 0; i < count; i++) {
-        add_listed(data_directory, join(&scratch, top, names[i]->d_name), &list, &listed, &scratch);
+        const char *directory = join(&scratch, top, names[i]->d_name);
+        int own = add_listed(data_directory, directory, &list, &listed, &scratch);
+        error = own ? own : error;
         free(names[i]);
     }
     names_for_each (place, &places)
@@ -430,9 +418,23 @@ struct snapshot_list snapshots_list(const char *data_directory, struct arena *a)
     free(names);
     map_free(&listed);
     arena_free(&scratch);
-    struct snapshot_list all = {(void *)list.p, list.n / sizeof(struct snapshot_manifest)};
+    struct snapshot_list all = {(void *)list.p, list.n / sizeof *all.items, error};
     snapshot_sharing_count(data_directory, &all);
     return all;
+}
+
+void snapshots_keep_tables(const char *data_directory, struct store **stores, uint32_t count)
+{
+    struct arena a;
+    arena_init(&a, 0);
+    struct snapshot_list all = snapshots_list(data_directory, &a);
+    struct bytes kept = snapshot_list_kept(&all, &a);
+    for (uint32_t i = 0; i < count; i++)
+        if (all.error)
+            store_keep_all(stores[i]);
+        else
+            upkeep_keep(stores[i], kept);
+    arena_free(&a);
 }
 
 /* A directory without the file `schema` is somebody else's, such as a snapshot of Cassandra. */

@@ -20,8 +20,13 @@
 
 #include "server/backup/documents/snapshot_manifest.h"
 
+struct store;
+
 /* Removes what was begun and not ended. */
 void snapshots_sweep(const char *data_directory);
+/* Tells stores that have just been opened which tables the automatic snapshots keep. That is all of
+ * them if the snapshots cannot be listed. */
+void snapshots_keep_tables(const char *data_directory, struct store **stores, uint32_t count);
 /* Begins a snapshot: makes directories for its tables. *out is its own directory, in
  * fail->arena. */
 err_t snapshots_begin(const char *data_directory, const char *tag,
@@ -32,9 +37,6 @@ err_t snapshots_begin(const char *data_directory, const char *tag,
 err_t snapshots_end(const char *data_directory, const char *directory,
                     const struct snapshot_manifest *manifest, struct bytes cql, struct bytes schema,
                     const char **out, struct fail *fail) MUST_USE;
-/* Finds out whether those files can be written now. It leaves nothing behind. */
-err_t snapshots_try_out(const char *data_directory, const struct snapshot_manifest *manifest,
-                        struct bytes cql, struct bytes schema, struct fail *fail) MUST_USE;
 /* These sync the files of which there is one for each table, which can take long. Any thread may
  * call them: the first before snapshots_end(), the second after it. */
 err_t snapshots_sync_dumps(const char *directory, struct fail *fail) MUST_USE;

@@ -310,7 +310,8 @@ void upkeep_keep(struct store *store, struct bytes tables)
 
 void upkeep_admin_keep(struct shard *s, struct message_admin *m)
 {
-    upkeep_keep(s->store, m->data);
+    if (m->data.p)
+        upkeep_keep(s->store, m->data);
     message_reply(&s->out, &m->head, OK);
 }
 
@@ -319,8 +320,11 @@ void upkeep_admin_holds(struct shard *s, struct message_admin *m)
     const struct snapshot_tables *tables = (const void *)m->data.p;
     struct snapshot_holding *all = arena_array(&m->arena, struct snapshot_holding, tables->count);
     for (size_t i = 0; i < tables->count; i++) {
-        const struct table *t = admin_find_table(s->host.schema, tables->items[i].name);
-        if (t == NULL)
+        struct kept_table key = {tables->items[i].id, tables->items[i].incarnation};
+        if (store_pending_holds(s->store, key, &all[i].is_in_memory, &all[i].disk_bytes))
+            all[i].is_on_disk = all[i].disk_bytes > 0;
+        const struct table *t = schema_live_table(s->host.schema, &key.id, key.incarnation);
+        if (t == NULL || all[i].is_in_memory || all[i].is_on_disk)
             continue;
         store_holds(s->store, t, &all[i].is_in_memory, &all[i].is_on_disk);
         all[i].disk_bytes = all[i].is_on_disk ? store_table_bytes(s->store, t) : 0;

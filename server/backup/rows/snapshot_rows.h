@@ -77,13 +77,14 @@ struct snapshot_restore {
 };
 
 /* ADMIN_HOLDS: the data is a struct snapshot_tables. The reply replaces it with one of these for
- * each table. */
+ * each table. The table is found by its id and incarnation, and may be pending. */
 struct snapshot_holding {
     uint64_t disk_bytes;
     bool is_in_memory, is_on_disk, has_holes;
     bool was_written; /* also if all of it has been deleted and purged */
 };
 
-/* ADMIN_KEEP: the data is an array of struct kept_table, for store_keep(). */
+/* ADMIN_KEEP: the data is an array of struct kept_table, for store_keep(). If it is null, the
+ * same tables are kept as before. */
 
 #endif

@@ -160,8 +160,10 @@ struct metadata_options {
     /* While any member has this, features come into force only if they are asked for with
      * METADATA_FEATURES. A cluster that this node founds begins with all. */
     bool holds_features;
-    /* The node takes automatic snapshots: see metadata_before_loss(). */
-    bool keeps_before_loss;
+    /* The node takes automatic snapshots: see metadata_losses.h. */
+    bool takes_snapshots;
+    /* The time of the start, for a loss that release 0.2.4 has left. */
+    struct now now;
 };
 
 /* Returns the marks that no schema may have with so many features in force (features.def). */
@@ -183,16 +185,6 @@ void metadata_free(struct metadata *m);
 const struct metadata_state *metadata_current(const struct metadata *m);
 /* This node's number; MEMBER_NONE before it joined. */
 member_number metadata_self(const struct metadata *m);
-
-/* A DROP or TRUNCATE is durable before the shards have taken its automatic snapshot, which they can
- * do only with the schema before it. So the state before the first such change stays on disk under
- * this key, and the shards begin with it after a restart. An empty value means none. */
-#define METADATA_BEFORE_LOSS_KEY "metadata/before_loss"
-/* Returns that state, or NULL. It is borrowed until the next call. */
-const struct metadata_state *metadata_before_loss(const struct metadata *m);
-/* Erases it, if there is one, and returns what persist() says. The shards must get no newer schema
- * until this has succeeded: going back to the older one would lose what they wrote since. */
-err_t metadata_forget_before_loss(struct metadata *m) MUST_USE;
 
 /* --- What the node wants ---------------------------------------------------------------------- */
 

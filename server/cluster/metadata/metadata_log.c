@@ -73,18 +73,12 @@ struct news metadata_log_news(struct metadata *m, uint64_t epoch, struct buf *sc
 
 /* --- Disk ------------------------------------------------------------------------------------ */
 
-static err_t write_state(struct metadata *m, const char *key, const struct metadata_state *s)
+static err_t write_snapshot(struct metadata *m, const struct metadata_state *s)
 {
     struct buf b = {0};
     metadata_state_encode(s, &b);
-    err_t err = metadata_persist(m, key, buf_bytes(&b));
+    err_t err = metadata_persist(m, "metadata/state", buf_bytes(&b));
     buf_free(&b);
-    return err;
-}
-
-static err_t write_snapshot(struct metadata *m, const struct metadata_state *s)
-{
-    err_t err = write_state(m, "metadata/state", s);
     if (err == OK) {
         m->snapshot_epoch = s->epoch;
         m->slots_bytes = 0;
@@ -106,48 +100,6 @@ static err_t write_entry(struct metadata *m, uint64_t epoch, struct bytes value)
         m->slots_bytes += b.n;
     buf_free(&b);
     return err;
-}
-
-/* --- The state before a DROP or TRUNCATE ----------------------------------------------------- */
-
-static bool loses_wanted_rows(const struct schema *was, const struct schema *is)
-{
-    struct schema_changes c = schema_changes(was, is);
-    for (const struct table *t, *next; schema_next_change(&c, &t, &next);)
-        if (t && table_is_lost(t, next) && t->options.allow_auto_snapshot)
-            return true;
-    return false;
-}
-
-/* Is called before `next` is written. A failure does not stop that, because the change is decided,
- * and a node that stays up takes its snapshot all the same. */
-static void keep_before_loss(struct metadata *m, const struct metadata_state *next)
-{
-    if (!m->o.keeps_before_loss || m->state == NULL || m->before_loss ||
-        m->state->schema == next->schema || !loses_wanted_rows(m->state->schema, next->schema))
-        return;
-    m->before_loss = metadata_state_ref(m->state); /* a failed write may have reached the disk */
-    err_t err = write_state(m, METADATA_BEFORE_LOSS_KEY, m->state);
-    if (err != OK)
-        metadata_event_text(metadata_event_add(m, METADATA_TOLD),
-                            "the schema before a DROP or TRUNCATE cannot be stored (%s): its "
-                            "automatic snapshot is lost if the node stops before taking it",
-                            err_name(err));
-}
-
-const struct metadata_state *metadata_before_loss(const struct metadata *m)
-{
-    return m->before_loss;
-}
-
-err_t metadata_forget_before_loss(struct metadata *m)
-{
-    if (m->before_loss == NULL)
-        return OK;
-    TRY(metadata_persist(m, METADATA_BEFORE_LOSS_KEY, bytes_str("")));
-    metadata_state_unref(m->before_loss);
-    m->before_loss = NULL;
-    return OK;
 }
 
 /* --- Applying -------------------------------------------------------------------------------- */
@@ -209,8 +161,9 @@ err_t metadata_log_commit(struct metadata *m, struct bytes value, struct metadat
         metadata_state_unref(next);
         return err;
     }
-    keep_before_loss(m, next);
-    err = metadata_features_keep(m, next);
+    err = metadata_losses_note(m, next);
+    if (err == OK)
+        err = metadata_features_keep(m, next);
     /* The founder's disk holds the first state whole. */
     if (err == OK)
         err = m->state ? write_entry(m, next->epoch, value) : write_snapshot(m, next);
@@ -242,10 +195,10 @@ err_t metadata_log_install(struct metadata *m, struct metadata_state *s)
         err = check_self(m, s, NULL);
     if (err == OK)
         err = metadata_features_fit(m, s, NULL);
-    if (err == OK && is_newer) {
-        keep_before_loss(m, s);
+    if (err == OK && is_newer)
+        err = metadata_losses_note(m, s);
+    if (err == OK && is_newer)
         err = metadata_features_keep(m, s);
-    }
     if (err == OK && is_newer)
         err = write_snapshot(m, s);
     if (err != OK || !is_newer) {
@@ -298,9 +251,7 @@ static err_t corrupt(struct fail *fail, const char *what)
     return fail_set(fail, ERR_CORRUPT, "The metadata log on disk is damaged: %s", what);
 }
 
-typedef err_t load_fn(void *ctx, struct bytes key, struct arena *a, struct bytes *value);
-
-static err_t load_entries(struct metadata *m, load_fn *load, void *ctx, struct arena *a,
+static err_t load_entries(struct metadata *m, metadata_load_fn *load, void *ctx, struct arena *a,
                           struct fail *fail)
 {
     for (uint64_t i = 0; i < SLOTS; i++) {
@@ -329,7 +280,7 @@ static err_t load_entries(struct metadata *m, load_fn *load, void *ctx, struct a
     return OK;
 }
 
-static err_t load_state(struct metadata *m, load_fn *load, void *ctx, struct arena *a,
+static err_t load_state(struct metadata *m, metadata_load_fn *load, void *ctx, struct arena *a,
                         struct fail *fail)
 {
     struct bytes value;
@@ -349,14 +300,12 @@ static err_t load_state(struct metadata *m, load_fn *load, void *ctx, struct are
     return load_entries(m, load, ctx, a, fail);
 }
 
-static err_t load_all(struct metadata *m, load_fn *load, void *ctx, struct arena *a,
+static err_t load_all(struct metadata *m, metadata_load_fn *load, void *ctx, struct arena *a,
                       struct fail *fail)
 {
     TRY(load_state(m, load, ctx, a, fail));
+    TRY(metadata_losses_load(m, load, ctx, a, fail));
     struct bytes value;
-    TRY(load(ctx, bytes_str(METADATA_BEFORE_LOSS_KEY), a, &value));
-    if (value.n)
-        TRY(metadata_state_decode(value, &m->before_loss, fail));
     TRY(load(ctx, bytes_str("metadata/round"), a, &value));
     if (value.p && (value.n != 8 || load_be64(value.p) > ROUND_MAX))
         return corrupt(fail, "bad round");
@@ -369,7 +318,7 @@ static err_t load_all(struct metadata *m, load_fn *load, void *ctx, struct arena
     return value.p ? metadata_acceptor_load(m, value, fail) : OK;
 }
 
-err_t metadata_log_load(struct metadata *m, load_fn *load, void *ctx, struct fail *fail)
+err_t metadata_log_load(struct metadata *m, metadata_load_fn *load, void *ctx, struct fail *fail)
 {
     struct arena a;
     arena_init(&a, 0);
@@ -384,7 +333,7 @@ err_t metadata_rename(struct metadata *m)
     struct metadata_state *s = m->state;
     uint8_t digest[SHA256_BYTES];
     TRY(metadata_marks_erase(m));
-    TRY(metadata_forget_before_loss(m)); /* it is a state of the other cluster */
+    TRY(metadata_losses_prepare_view(m, UINT64_MAX)); /* 0.2.4 must not get the other cluster */
     hmac_sha256(bytes_of(s->cluster_id.b, sizeof s->cluster_id.b), m->o.cluster_name, digest);
     s->cluster_id = metadata_uuid_of(load_be64(digest), load_be64(digest + 8));
     s->cluster_name = arena_dup(&s->arena, m->o.cluster_name);
@@ -395,6 +344,6 @@ void metadata_log_free(struct metadata *m)
 {
     forget_kept(m);
     metadata_state_unref(m->state);
-    metadata_state_unref(m->before_loss);
-    m->state = m->before_loss = NULL;
+    metadata_losses_free(m);
+    m->state = NULL;
 }

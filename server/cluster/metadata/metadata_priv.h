@@ -23,7 +23,7 @@
 #include "cql/base/buf.h"
 #include "cql/base/list.h"
 #include "cql/base/map.h"
-#include "server/cluster/metadata/metadata.h"
+#include "server/cluster/metadata/metadata_losses.h"
 
 enum {
     METADATA_ENTRY_MAX = 64 * 1024 * 1024, /* bytes of an entry */
@@ -353,13 +353,27 @@ struct marks {
     bool rolled_back; /* told */
 };
 
+/* metadata_losses.c */
+struct losses {
+    struct metadata_loss *all; /* by ascending epoch */
+    size_t count;
+    /* What METADATA_BEFORE_LOSS_KEY has. That is unknown after a write has failed. */
+    enum rollback_key {
+        ROLLBACK_IS_FREE,
+        ROLLBACK_HAS_STATE,
+        ROLLBACK_IS_BARRED,
+        ROLLBACK_IS_UNKNOWN
+    } rollback;
+    uint64_t rollback_epoch; /* of that state */
+};
+
 struct metadata {
     struct metadata_options o;
     struct arena arena; /* of options */
     struct prng random;
     struct now now;
     struct metadata_state *state;
-    struct metadata_state *before_loss; /* a reference, or NULL if the disk surely has none */
+    struct losses losses;
     struct schema *found_schema;
     /* The newest entries without a hole, up to state->epoch. A ring buffer. */
     struct kept_entry kept[KEPT_MAX];
@@ -391,6 +405,15 @@ struct metadata {
     bool told_too_old; /* the operator, once */
     bool told_out;     /* likewise: this node is no member any more */
 };
+
+/* metadata_losses.c */
+typedef err_t metadata_load_fn(void *ctx, struct bytes key, struct arena *a, struct bytes *value);
+/* Is called when the state has been loaded. */
+err_t metadata_losses_load(struct metadata *m, metadata_load_fn *load, void *ctx, struct arena *a,
+                           struct fail *fail) MUST_USE;
+/* Must succeed before `next` is written. */
+err_t metadata_losses_note(struct metadata *m, const struct metadata_state *next) MUST_USE;
+void metadata_losses_free(struct metadata *m);
 
 /* metadata_fetch.c */
 /* w: NULL if there is no answer. */

@@ -25,7 +25,6 @@ struct member_node {
     bool running, silent; /* silent: hangs; nothing reaches or leaves it */
     bool full;            /* its disk is */
     bool takes_snapshots;
-    uint32_t snapshots_begun; /* each holds its view until the test calls control_go_on() */
     struct kept kept[KEYS_MAX];
     size_t kept_count;
     struct token tokens[4];
@@ -307,7 +306,7 @@ static void start(struct cluster *c, size_t i)
         .trust = n->trust,
         .key_mark = n->key_mark,
         .trust_settles = true,
-        .keeps_before_loss = n->takes_snapshots,
+        .takes_snapshots = n->takes_snapshots,
         .superuser.name = n->superuser ? bytes_str("root") : BYTES_NULL,
         .superuser.hash = n->superuser ? bytes_str(n->superuser) : BYTES_NULL,
         .seed = 77 * c->generation + i,
@@ -610,69 +609,100 @@ static void test_who_was_away_catches_up_before_it_serves(void **state)
     end(c);
 }
 
-static bool begin_snapshot(void *ctx, struct now now, struct schema *was, struct schema *is)
-{
-    (void)now;
-    const struct table *t = schema_table(was, bytes_str("k"), bytes_str("t"));
-    bool is_lost = t && table_is_lost(t, schema_table_by_id(is, &t->id));
-    ((struct member_node *)ctx)->snapshots_begun += is_lost;
-    return is_lost;
-}
-
 static void restart_with_snapshots(struct cluster *c, size_t i)
 {
-    struct member_node *n = &c->nodes[i];
     kill_node(c, i);
-    n->takes_snapshots = true;
+    c->nodes[i].takes_snapshots = true;
     start(c, i);
-    control_set_listener(n->control,
-                         (struct control_listener){.before_schema = begin_snapshot, .ctx = n});
-    control_go_online(n->control, c->now);
 }
 
-static void lose_table_and_restart(const char *statement)
+static size_t losses_count(const struct member_node *n)
 {
-    struct cluster *c = &cluster;
-    struct member_node *n = &c->nodes[2];
-    struct asked_change x;
+    size_t count = 0;
+    while (metadata_loss_at(n->control->metadata, count))
+        count++;
+    return count;
+}
+
+static struct member_node *begin_with_snapshots(struct cluster *c)
+{
     begin(c, 3);
     assert_int_equal(change(c, 0, KEYSPACE), OK);
     assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
     restart_with_snapshots(c, 2);
     UNTIL(c, all_ready(c) && all_up(c), 5);
-    uint64_t before = n->control->view->epoch;
-    change_send(c, 0, &x, statement);
-    for (uint32_t life = 1; life <= 3; life++) {
-        if (life == 3) { /* a clean stop leaves the newer schema to the next start */
-            control_shut_down(n->control, c->now);
-            control_go_on(n->control, c->now);
-            assert_int_equal(n->control->view->epoch, before);
-        }
-        if (life > 1)
-            restart_with_snapshots(c, 2);
-        UNTIL(c, n->snapshots_begun == life, 5);
-        assert_int_equal(n->control->view->epoch, before);
-    }
-    assert_false(control_is_ready(n->control));
+    return &c->nodes[2];
+}
 
-    /* The shards get no newer schema while a restart would take it back. */
-    n->full = true;
-    control_go_on(n->control, c->now);
-    assert_int_equal(n->control->view->epoch, before);
-    n->full = false;
-    UNTIL(c, all_ready(c) && all_agree(c), 5);
-    change_wait(c, &x, 20);
+static void test_a_snapshot_stays_pending_until_it_is_forgotten(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    struct member_node *n = begin_with_snapshots(c);
+    struct asked_change x;
+    uint64_t before = n->control->view->epoch;
+
+    /* The shards get the new schema at once, but the statement waits for the first attempt. */
+    change_send(c, 0, &x, "TRUNCATE k.t");
+    UNTIL(c, control_has_new_loss(n->control), 1);
+    assert_true(n->control->view->epoch > before);
+    assert_int_equal(control_served_epoch(n->control), before);
+    control_losses_tried(n->control, c->now, before);
+    assert_int_equal(change_wait(c, &x, 2), OK);
+
+    /* An attempt that never ends holds up neither that statement nor later ones. */
+    assert_int_equal(change(c, 0, "DROP TABLE k.t"), OK);
+    change_send(c, 0, &x, "CREATE TABLE k.t (a int PRIMARY KEY)");
+    assert_int_equal(change_wait(c, &x, 2), OK);
+
     restart_with_snapshots(c, 2);
-    assert_true(all_agree(c));
-    assert_int_equal(n->snapshots_begun, 3);
+    assert_int_equal(losses_count(n), 2);
+    assert_true(control_due_loss(n->control, 0)->is_truncation);
+    n->full = true;
+    assert_int_equal(control_forget_loss(n->control, c->now, before, NULL, NULL), ERR_DISK_FULL);
+    assert_int_equal(losses_count(n), 2);
+    n->full = false;
+    assert_int_equal(control_forget_loss(n->control, c->now, before, NULL, NULL), OK);
+    restart_with_snapshots(c, 2);
+    assert_int_equal(losses_count(n), 1);
+    assert_false(control_due_loss(n->control, 0)->is_truncation);
     end(c);
 }
 
-static void test_a_snapshot_is_begun_again_after_a_kill(void **state)
+/* Release 0.2.4 has stored the DROP, and the state before it. */
+static void test_a_snapshot_is_taken_over_from_the_previous_release(void **state)
 {
     (void)state;
-    lose_table_and_restart("DROP TABLE k.t");
-    lose_table_and_restart("TRUNCATE k.t");
+    struct cluster *c = &cluster;
+    struct member_node *n = &c->nodes[2];
+    struct buf before = {0};
+    begin(c, 3);
+    assert_int_equal(change(c, 0, KEYSPACE), OK);
+    assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
+    metadata_state_encode(metadata_current(n->control->metadata), &before);
+    assert_int_equal(change(c, 0, "DROP TABLE k.t"), OK);
+    assert_int_equal(persist(n, bytes_str(METADATA_BEFORE_LOSS_KEY), buf_bytes(&before)), OK);
+    buf_free(&before);
+    for (int life = 0; life < 2; life++) {
+        restart_with_snapshots(c, 2);
+        UNTIL(c, all_ready(c), 10);
+        assert_int_equal(losses_count(n), 1);
+    }
+    end(c);
+}
+
+static void test_a_stopping_node_leaves_a_drop_to_its_next_start(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    struct member_node *n = begin_with_snapshots(c);
+    n->control->is_shut_down = true;
+    assert_int_equal(change(c, 0, "DROP TABLE k.t"), OK);
+    assert_true(has_table(c, 2, "t"));
+    restart_with_snapshots(c, 2);
+    assert_false(has_table(c, 2, "t"));
+    assert_true(control_has_new_loss(n->control));
+    end(c);
 }
 
 /* Nothing else changes afterwards of which it would hear. */
@@ -1756,7 +1786,9 @@ int main(void)
         cmocka_unit_test(test_changes_of_two_nodes_do_not_fork),
         cmocka_unit_test(test_a_minority_changes_nothing),
         cmocka_unit_test(test_who_was_away_catches_up_before_it_serves),
-        cmocka_unit_test(test_a_snapshot_is_begun_again_after_a_kill),
+        cmocka_unit_test(test_a_snapshot_stays_pending_until_it_is_forgotten),
+        cmocka_unit_test(test_a_snapshot_is_taken_over_from_the_previous_release),
+        cmocka_unit_test(test_a_stopping_node_leaves_a_drop_to_its_next_start),
         cmocka_unit_test(test_a_full_disk_catches_up_when_there_is_room),
         cmocka_unit_test(test_a_silent_node_is_down_in_ten_seconds),
         cmocka_unit_test(test_a_member_that_is_too_old_counts_as_down),
