@@ -57,7 +57,8 @@ list(APPEND wraps readdir closedir)
 # For plant_queries.c.
 list(APPEND wraps select_allow_reads select_next_read)
 # For check_invariants.c.
-list(APPEND wraps saved_runs_open saved_level_link)
+list(APPEND wraps saved_runs_open saved_level_link ranges_given_up_since store_set_pending
+    store_replay_pending control_losses_tried)
 list(APPEND wraps coord_read_reply coord_read_tick shard_end_turn control_message control_tick
     voter_serve ask_put_reply columns_take_payloads)
 target_link_libraries(helenus-sim PRIVATE run connection)
@@ -103,6 +104,7 @@ simulate(sim_queries quick --only --small --queries --partitions --no-one-node -
 simulate(sim_cidrs quick --only --small --cidrs --seeds 3)
 simulate(sim_repair_console quick --only --small --rows --kills --repair-console --seeds 2)
 simulate(sim_held_formats rest --only --upgrade --ddl --access --seeds 3)
+simulate(sim_drops quick --drops --seeds 4)
 simulate(sim_rehearsal quick --rehearsal --seeds 2)
 simulate(sim_deletions quick --deletions --cause forcecompact --seeds 12)
 simulate(sim_ttl_limits quick --deletions --cause ttl_limit --seeds 12)

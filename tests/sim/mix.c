@@ -107,7 +107,8 @@ static mix_set excludes(enum mix_feature f)
     case MIX_SPACE: /* it leads one node through stages, and gives it a disk of its own size */
         return MIX(DATACENTERS) | MIX(ORACLE) | MIX(SLOPPY) | MIX(NODETOOL) | MIX(SNAPSHOTS) |
                MIX(REPAIR_CONSOLE) | MIX(DOWNTIME) | quiet;
-    case MIX_REHEARSAL: /* the steps of these two must not be disturbed */ return ~PLAIN_SHAPES;
+    case MIX_DROPS:
+    case MIX_REHEARSAL: /* the steps of these three must not be disturbed */ return ~PLAIN_SHAPES;
     case MIX_DELETIONS: return ~(PLAIN_SHAPES | MIX(DATACENTERS));
     case MIX_PRESSURE:
     case MIX_SHARES: /* these are measurements */ return ~(mix_set)0;

@@ -4,9 +4,12 @@
 #include "server/backup/commands/sections.h"
 #include "server/backup/files/backups.h"
 #include "server/backup/files/seal.h"
+#include "server/control/control_losses.h"
+#include "server/parts/ranges_given_up.h"
 #include "storage/jobs/saved_level.h"
 #include "storage/jobs/saved_runs.h"
 #include "storage/kv/kv_sections.h"
+#include "storage/pending.h"
 #include "tests/sim/sim.h"
 #include "tests/wrap.h"
 
@@ -111,6 +114,40 @@ void __wrap_shard_sweep(struct shard *s, struct message *m, const struct sweep_a
     bent.skips_flush |= plant_is(PLANT_SNAPSHOT_UNFLUSHED);
     s->flush_now &= !plant_is(PLANT_SNAPSHOT_UNFLUSHED);
     __real_shard_sweep(s, m, &bent);
+}
+
+/* A snapshot succeeds although the node has emptied some of its ranges meanwhile. */
+WRAPS(ranges_given_up_since);
+bool __wrap_ranges_given_up_since(const struct shard *s, struct mono_us since,
+                                  struct bytes keyspace, const struct token_set *tokens)
+{
+    return __real_ranges_given_up_since(s, since, keyspace, tokens) &&
+           !plant_is(PLANT_SNAPSHOT_OF_EMPTIED_RANGES);
+}
+
+/* The shards do not keep the rows of a table whose snapshot is pending. */
+WRAPS(store_set_pending);
+void __wrap_store_set_pending(struct store *s, const struct pending_table *tables, size_t count)
+{
+    __real_store_set_pending(s, tables, plant_is(PLANT_DROPPED_BEFORE_SNAPSHOT) ? 0 : count);
+}
+
+/* Those of its rows are lost that are only in the commit log. */
+WRAPS(store_replay_pending);
+err_t __wrap_store_replay_pending(struct store *s, struct bytes mutation, uint64_t seq)
+{
+    return plant_is(PLANT_PENDING_NOT_REPLAYED) ? OK
+                                                : __real_store_replay_pending(s, mutation, seq);
+}
+
+/* The rows are deleted after the first attempt, even if that has failed. */
+WRAPS(control_losses_tried);
+void __wrap_control_losses_tried(struct control *c, struct now now, uint64_t epoch)
+{
+    if (plant_is(PLANT_FAILED_SNAPSHOT_FORGOTTEN) &&
+        control_forget_loss(c, now, epoch, NULL, NULL) != OK)
+        return;
+    __real_control_losses_tried(c, now, epoch);
 }
 
 /* A restore reads only the level of a snapshot. */

@@ -251,6 +251,7 @@ struct sim_node {
     int64_t level_full_until; /* nothing can be committed to the level */
     int64_t refuses_until;    /* connections of other nodes, while it makes its own */
     bool level_fails;         /* the next commit does */
+    bool fails_snapshots;     /* no snapshot's directory can be made */
     int64_t mono_offset_us, skew_us, ghost_us;
     int64_t time_offset_us; /* with common_time: what control has decided; 0: nothing yet */
     int64_t step_us;        /* by which its wall clock is wrong besides, see sim_fault_clock.c */

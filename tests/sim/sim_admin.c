@@ -104,6 +104,8 @@ static err_t files_begin(void *ctx, const char *tag, const struct snapshot_table
                          const char **out, struct fail *fail)
 {
     TRY(check_alive(ctx, fail));
+    if (((struct sim_admin *)ctx)->node->fails_snapshots)
+        return fail_set(fail, ERR_IO, "the directory cannot be made");
     return snapshots_begin(directory_of(ctx), tag, tables, out, fail);
 }
 

@@ -1,6 +1,7 @@
 /* The life of a node: made, started from its disks as server/run/server.c does, killed. Its commit
  * log lies on a simulated disk that can lose what was not synced; its level is real LMDB in a
  * directory (in memory), of which a kill leaves the last commit. */
+#include "server/backup/files/snapshots.h"
 #include "server/parts/hinter.h"
 #include "server/repairer/auto_repair.h"
 #include "server/repairer/parts.h"
@@ -281,6 +282,7 @@ static void start_control(struct sim_node *n, struct fail *fail)
         .seeds = s->seeds,
         .seeds_count = seeds_count(s),
         .holds_features = n->holds_formats,
+        .takes_snapshots = sim_has(s, MIX(DROPS)),
         .num_tokens = n->node.own_tokens_count,
         .phi_threshold = 8,
         .pass_over_us = s->options.pass_over_us,
@@ -388,6 +390,8 @@ void sim_node_boot(struct sim_node *n)
     if (sim_has(s, MIX(SPACE)))
         sim_space_boot(n);
     open_stores(n, stores, &fail);
+    if (sim_has(s, MIX(DROPS)))
+        snapshots_keep_tables(n->directory, stores, n->node.topology.shards);
     n->machines = (struct machines){
         .node = &n->node,
         .state = open_state(n, &fail),
@@ -417,7 +421,7 @@ void sim_node_boot(struct sim_node *n)
     sim_hold_hints(n, o->holds_hints);
     if (sim_has(s, MIX(BACKUPS) | MIX(SNAPSHOTS) | MIX(NODETOOL) | MIX(DIRECTORIES) |
                        MIX(FORCED_PURGES) | MIX(CIDRS) | MIX(REPAIR_CONSOLE) | MIX(DELETIONS) |
-                       MIX(DYNAMODB) | MIX(REHEARSAL)))
+                       MIX(DYNAMODB) | MIX(REHEARSAL) | MIX(DROPS)))
         sim_admin_start(n);
     for (uint32_t i = 0; i < n->threads_count; i++)
         start_thread(n, i, view);

@@ -2,6 +2,7 @@
  * the load, and how often each fault strikes. Small is drawn more often than large, as it is faster
  * and finds as much. */
 #include "tests/sim/deletions.h"
+#include "tests/sim/drops.h"
 #include "tests/sim/rehearsal.h"
 #include "tests/sim/sim.h"
 
@@ -448,4 +449,6 @@ void sim_options_draw(struct sim *s, const struct mix_wish *wish)
         deletions_options(s);
     if (sim_has(s, MIX(REHEARSAL)))
         rehearsal_options(s);
+    if (sim_has(s, MIX(DROPS)))
+        drops_options(s);
 }

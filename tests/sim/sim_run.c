@@ -1,5 +1,6 @@
 /* One run from its seed to its end. */
 #include "tests/sim/deletions.h"
+#include "tests/sim/drops.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/rehearsal.h"
 #include "tests/sim/sim_vectors.h"
@@ -388,6 +389,8 @@ uint64_t sim_run(uint64_t seed, const struct mix_wish *wish, bool trace, struct 
         deletions_run(s);
     else if (sim_has(s, MIX(REHEARSAL)))
         rehearsal_run(s);
+    else if (sim_has(s, MIX(DROPS)))
+        drops_run(s);
     else
         run_workloads(s);
     uint64_t hash = s->hash;
