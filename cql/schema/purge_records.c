@@ -87,7 +87,9 @@ void purged_note_alter(struct arena *a, const struct table *was, struct table *i
                        struct wall_us now)
 {
     int64_t until_s = table_grace_over_s(was, wall_s(now)) + ROUNDS_CLOCKS_S;
-    if (table_grace_us(is) > table_grace_us(was) && until_s > was->purged.until_s)
+    bool leaves_clock = gc_traits(&was->options)->follows == GC_FOLLOWS_CLOCK &&
+                        gc_traits(&is->options)->follows != GC_FOLLOWS_CLOCK;
+    if ((table_grace_us(is) > table_grace_us(was) || leaves_clock) && until_s > was->purged.until_s)
         put_second(a, is, "purged_until", until_s);
     if (table_grace_us(is) < table_grace_us(was))
         put_second(a, is, "purged_sooner", wall_s(now));
