@@ -327,6 +327,7 @@ static enum repair_step end(struct now now, struct member *x, const struct table
     if (m->is_whole && t)
         ask->keyspace_id = horizon_keyspace_id(t->keyspace);
     ask->is_whole = m->is_whole && t;
+    ask->began = x->s.began;
     return REPLICA_ASK;
 }
 
@@ -358,6 +359,7 @@ static enum repair_step content(struct member *x, const struct repair_message *m
                                                 [REPAIR_LEAVES] = ASK_LEAVES,
                                                 [REPAIR_TAKE] = ASK_TAKE,
                                                 [REPAIR_TABLES] = ASK_TABLES,
+                                                [REPAIR_DAMAGE] = ASK_DAMAGE,
                                                 [REPAIR_RANGE_SUMS] = ASK_RANGE_SUMS,
                                                 [REPAIR_RECENT_ENTRIES] = ASK_ENTRIES};
     bool within = true;
@@ -371,7 +373,7 @@ static enum repair_step content(struct member *x, const struct repair_message *m
         within = covers_all(x, m);
     else if (m->kind == REPAIR_TABLES)
         within = x->with_others;
-    else if (m->kind != REPAIR_TAKE)
+    else if (m->kind != REPAIR_TAKE && m->kind != REPAIR_DAMAGE)
         within = m->token.value > INT64_MIN && covers(x, token_before(m->token), m->token);
     if (!within)
         return refuse(err, ERR_INVALID);
@@ -387,6 +389,7 @@ static enum repair_step content(struct member *x, const struct repair_message *m
         ask->to = m->ranges[m->ranges_count - 1].to;
     }
     ask->recent = m->recent;
+    ask->has_failed = m->has_failed;
     ask->position = m->position;
     ask->bytes_max = m->bytes_max;
     ask->pk = m->pk;
@@ -473,6 +476,7 @@ void repair_replica_answer(const struct repair_ask *ask, const struct repair_ans
     case ASK_RANGE_SUMS:
     case ASK_TABLES: repair_put_sums(reply, a->sums, repair_ask_sums(ask)); break;
     case ASK_ENTRIES: repair_put_entries(reply, a->more, a->position, a->bytes); break;
+    case ASK_DAMAGE:
     case ASK_FLOORS: buf_put_bytes(reply, a->bytes); break;
     case ASK_ROWS: repair_put_rows(reply, a->done, a->bytes); break;
     case ASK_LEAVES: repair_put_leaves(reply, a->more, a->position, a->done, a->bytes); break;

@@ -35,6 +35,7 @@ enum repair_ask_kind {
     ASK_TAKE,     /* write the items of the shard's tokens */
     ASK_HEAL,     /* store_heal() */
     ASK_REPAIRED, /* record the fact durably, horizons_repaired() */
+    ASK_DAMAGE,   /* the request of wire.h: each shard adds a pair */
     ASK_RELEASE,  /* horizons_release() */
     ASK_FLOORS,   /* these three are the requests of wire.h: see server/paxos/settler.h */
     ASK_SETTLE,
@@ -52,6 +53,7 @@ struct repair_ask {
     const struct repair_table *tables;
     size_t tables_count;
     bool with_others;       /* FLUSH: whatever table has something in memory */
+    bool has_failed;        /* DAMAGE */
     bool asks_grid;         /* HOLD: the answer may have grid_bits */
     struct token after, to; /* ENTRIES: where the first of the ranges begins and the last ends */
     /* ENTRIES: as the replica machine gave it last (opaque to the other node), or empty */
@@ -72,6 +74,7 @@ struct repair_ask {
     /* REPAIRED: the fact is one of the table's whole keyspace, which has this id. */
     bool is_whole;
     struct uuid keyspace_id;
+    struct mono_us began; /* REPAIRED: when this node has prepared the session */
     /* It serves CURRENT_SUMS. The driver follows this FLUSH with RANGE_SUMS, and then RELEASE. */
     bool is_sessionless;
     /* Of such a FLUSH: an earlier one with this parent has flushed what is needed. */
@@ -112,8 +115,8 @@ void repair_replica_set_horizons(struct repair_replica *r, repair_horizon_of *of
 struct repair_answer {
     err_t err;
     const struct tree_sum *sums; /* repair_ask_sums() */
-    /* ENTRIES: merged tree_entry_put() form; ROWS: operations; LEAVES: mutations; FLOORS: the
-     * whole reply. */
+    /* ENTRIES: merged tree_entry_put() form; ROWS: operations; LEAVES: mutations; FLOORS and
+     * DAMAGE: the whole reply. */
     struct bytes bytes;
     struct bytes position; /* ENTRIES, LEAVES: where to go on; empty when !more */
     bool more;

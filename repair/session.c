@@ -134,6 +134,10 @@ void repair_session_free(struct repair_session *s)
     spans_free(&s->unsettled);
     token_times_free(&s->floors.times);
     buf_free(&s->floors_sent);
+    for (size_t i = 0; i < s->parts_count; i++) {
+        token_set_free(&s->parts[i].lost);
+        token_set_free(&s->parts[i].hidden);
+    }
     free(s->slots);
     free(s->parts);
     free(s->others);
@@ -161,6 +165,8 @@ static const char *const phase_names[] = {
     [PHASE_FLUSH_ROWS] = "flushing repaired rows",
     [PHASE_HEAL] = "restoring damaged rows",
     [PHASE_CHECK] = "checking Merkle trees",
+    [PHASE_DAMAGE] = "comparing damaged ranges",
+    [PHASE_REFILL_FAILED] = "refilling damaged ranges",
     [PHASE_SETTLE] = "finishing old Paxos rounds",
     [PHASE_CONFIRM] = "confirming the new Paxos floor",
     [PHASE_RAISE] = "raising the Paxos floor",
@@ -263,6 +269,74 @@ struct slot *repair_session_send(struct repair_session *s, enum slot_owner owner
     return slot;
 }
 
+/* --- Hidden rows ------------------------------------------------------------------------------ */
+
+/* A recorded repair lets its participants close their holes, and delete the rows that they hide. A
+ * write at QUORUM may be on only two replicas. So the repair must not count if one replica hides
+ * rows where another one lacks rows. Damage that the session itself has met counts too, so this is
+ * asked at its end. */
+static bool may_refill(const struct repair_session *s)
+{
+    for (size_t i = 0; s->o.all_replicas && !s->o.preview && i < s->parts_count; i++)
+        if (s->parts[i].lacks)
+            return true;
+    return false;
+}
+
+static err_t take_damage(struct part *p, struct bytes body)
+{
+    struct cur c = cur_of(body);
+    while (cur_ok(&c) && !cur_at_end(&c))
+        for (int is_hidden = 0; is_hidden < 2; is_hidden++) {
+            struct token_set tokens = {0};
+            token_set_read(&c, &tokens);
+            token_set_change(TOKENS_OF_EITHER, is_hidden ? &p->hidden : &p->lost, &tokens);
+            token_set_free(&tokens);
+        }
+    return cur_ok(&c) ? OK : ERR_CORRUPT;
+}
+
+static bool lacks_any(const struct repair_session *s, size_t part, const struct token_set *tokens)
+{
+    if (s->o.without_damage >> part & 1)
+        return tokens->count && s->parts[part].lacks;
+    struct token_set both = token_set_combine(TOKENS_OF_BOTH, tokens, &s->parts[part].lost);
+    bool any = both.count > 0;
+    token_set_free(&both);
+    return any;
+}
+
+/* Leaves `hidden` only to the participants that cannot be refilled. True if there is one. */
+static bool refill_fails(struct repair_session *s)
+{
+    struct token_set ranges = {0};
+    bool any = false;
+    for (size_t i = 0; i < s->o.ranges_count; i++)
+        token_set_add(&ranges, s->o.ranges[i].after, s->o.ranges[i].to);
+    for (size_t i = 0; i < s->parts_count; i++) {
+        struct token_set *hidden = &s->parts[i].hidden;
+        bool fails = false;
+        token_set_change(TOKENS_OF_BOTH, hidden, &ranges);
+        for (size_t k = 0; k < s->parts_count; k++)
+            fails |= k != i && lacks_any(s, k, hidden);
+        if (!fails)
+            token_set_free(hidden);
+        any |= fails;
+    }
+    token_set_free(&ranges);
+    return any;
+}
+
+static void fail_refill(struct repair_session *s)
+{
+    size_t part = 0;
+    while (s->parts[part].hidden.count == 0)
+        part++;
+    repair_session_fail(s, part, ERR_CORRUPT,
+                        "hides rows in a range in which another replica is damaged too, and needs "
+                        "'nodetool scrub -s'; this was found");
+}
+
 /* --- Steps ------------------------------------------------------------------------------------ */
 
 static bool takes_part(const struct repair_session *s, const struct part *p, enum phase phase)
@@ -271,6 +345,10 @@ static bool takes_part(const struct repair_session *s, const struct part *p, enu
         return p->prepared;
     if (phase == PHASE_FLUSH_ROWS)
         return p->wrote;
+    if (phase == PHASE_DAMAGE)
+        return may_refill(s) && !(s->o.without_damage >> (p - s->parts) & 1);
+    if (phase == PHASE_REFILL_FAILED)
+        return p->hidden.count > 0;
     return phase != PHASE_TABLES || s->o.others_count > 0;
 }
 
@@ -326,6 +404,11 @@ static void step_message(const struct repair_session *s, struct repair_message *
         break;
     case PHASE_SETTLE:
         *m = (struct repair_message){.kind = REPAIR_SETTLE, .cutoff_s = s->outcome.floor_s};
+        break;
+    case PHASE_DAMAGE:
+    case PHASE_REFILL_FAILED:
+        *m = (struct repair_message){.kind = REPAIR_DAMAGE,
+                                     .has_failed = s->phase == PHASE_REFILL_FAILED};
         break;
     case PHASE_ERASE: *m = (struct repair_message){.kind = REPAIR_ERASE}; break;
     case PHASE_HOLD:
@@ -431,6 +514,7 @@ static void step_done(struct repair_session *s, size_t part, struct bytes body)
                 : is_flush(s->phase)       ? take_flushed(s, p, body)
                 : s->phase == PHASE_FLOORS ? floors_reply(s, p, body)
                 : s->phase == PHASE_TABLES ? compare_others(s, body)
+                : s->phase == PHASE_DAMAGE ? take_damage(p, body)
                                            : OK;
     if (err != OK) {
         repair_session_fail(s, part, ERR_CORRUPT, "sent a malformed response");
@@ -592,6 +676,10 @@ void repair_session_advance(struct repair_session *s)
         s->suspects_at += suspects_now(s);
         check_or_end(s);
         break;
+    case PHASE_DAMAGE:
+        repair_session_begin_phase(s, refill_fails(s) ? PHASE_REFILL_FAILED : PHASE_END);
+        break;
+    case PHASE_REFILL_FAILED: fail_refill(s); break;
     case PHASE_SETTLE: repair_session_begin_phase(s, PHASE_CONFIRM); break;
     case PHASE_CONFIRM: floors_begin_raise(s); break;
     case PHASE_RAISE: repair_session_begin_phase(s, PHASE_ERASE); break;

@@ -64,6 +64,8 @@ struct repair_session_options {
     const uint16_t *participants; /* member numbers; self first */
     size_t participants_count;
     bool all_replicas; /* every replica of the ranges takes part: the outcome moves the horizon */
+    /* A bit for each participant that does not know REPAIR_DAMAGE, and so hides no rows. */
+    uint64_t without_damage;
     /* All other tables of the keyspace have just been repaired, and none froze before
      * whole_frozen_s. The participants record that for all. */
     bool is_whole;

@@ -51,7 +51,7 @@ void floors_begin_fence(struct repair_session *s)
 void floors_settle_or_end(struct repair_session *s)
 {
     s->floors_sent.n = 0; /* CONFIRM has nothing to store */
-    repair_session_begin_phase(s, s->outcome.floor_s ? PHASE_SETTLE : PHASE_END);
+    repair_session_begin_phase(s, s->outcome.floor_s ? PHASE_SETTLE : PHASE_DAMAGE);
 }
 
 void floors_begin_raise(struct repair_session *s)

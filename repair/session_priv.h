@@ -8,6 +8,7 @@
 
 #include "repair/floors.h"
 #include "repair/session.h"
+#include "storage/token_map.h"
 
 enum phase {
     PHASE_PREPARE,
@@ -25,6 +26,8 @@ enum phase {
     PHASE_FLUSH_ROWS, /* what was written is durable, and damage may be taken for healed */
     PHASE_HEAL,
     PHASE_CHECK,
+    PHASE_DAMAGE,
+    PHASE_REFILL_FAILED,
     PHASE_SETTLE,
     PHASE_CONFIRM,
     PHASE_RAISE,
@@ -73,9 +76,10 @@ struct part {
     bool wrote;     /* since its last flush */
     uint64_t round; /* of its last flush that was answered */
     int64_t horizon_s, frozen_s;
-    int64_t clock_s; /* in its last reply to FLOORS */
-    bool lacks;      /* it has lost rows of the ranges */
-    bool is_full;    /* it gets no more rows: see spares_full */
+    int64_t clock_s;               /* in its last reply to FLOORS */
+    bool lacks;                    /* it has lost rows of the ranges */
+    bool is_full;                  /* it gets no more rows: see spares_full */
+    struct token_set lost, hidden; /* its reply to DAMAGE */
 };
 
 struct spans {

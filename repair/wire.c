@@ -137,6 +137,7 @@ void repair_message_put(struct buf *out, const struct repair_message *m)
         put_ranges(out, m->ranges, m->ranges_count);
         break;
     case REPAIR_FLUSH: buf_varint(out, m->round); break;
+    case REPAIR_DAMAGE: buf_u8(out, m->has_failed); break;
     case REPAIR_FLOORS: buf_put_bytes(out, m->floors); break;
     case REPAIR_ERASE: break;
     case REPAIR_SETTLE:
@@ -294,6 +295,11 @@ err_t repair_message_decode(struct bytes b, struct arena *a, struct repair_messa
     switch (out->kind) {
     case REPAIR_PREPARE: cur_prepare(&c, a, out); break;
     case REPAIR_FLUSH: out->round = cur_varint(&c); break;
+    case REPAIR_DAMAGE:
+        flags = cur_u8(&c);
+        out->has_failed = flags;
+        c.bad |= flags > 1;
+        break;
     case REPAIR_FLOORS: out->floors = cur_take(&c, cur_left(&c)); break;
     case REPAIR_ERASE: break;
     case REPAIR_SETTLE:

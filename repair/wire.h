@@ -45,6 +45,12 @@
  *            keyspace for these ranges, none of which froze before), frozen_s zigzag → nothing:
  *            records the fact where it counts, lets go of everything
  *
+ * With the feature HIDDEN_ROWS, if a participant lacks rows:
+ *
+ *   DAMAGE   has_failed u8 → pairs of sets of tokens (token_set_put()): where it lacks rows, and
+ *            where it hides rows (storage/runs/run_losses.h). has_failed: the session has found
+ *            that it cannot refill these
+ *
  * To compare recent writes first. `since` is a positive timestamp, as a varint:
  *
  *   RANGE_SUMS      ranges → 16 bytes each
@@ -81,7 +87,8 @@ enum repair_kind {
     REPAIR_ERASE,
     REPAIR_RANGE_SUMS,
     REPAIR_RECENT_ENTRIES,
-    REPAIR_CURRENT_SUMS
+    REPAIR_CURRENT_SUMS,
+    REPAIR_DAMAGE
 };
 
 enum {
@@ -127,6 +134,7 @@ struct repair_message {
     uint64_t round;             /* FLUSH, CHECK */
     int64_t cutoff_s;           /* HOLD, CURRENT_SUMS; the floor of SETTLE */
     int64_t frozen_s;           /* END */
+    bool has_failed;            /* DAMAGE */
     bool well, is_whole;        /* END */
     const struct token *bounds; /* SUMS: ascending */
     size_t bounds_count;        /* at least 2 */

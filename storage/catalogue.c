@@ -124,7 +124,7 @@ void catalogue_copy(struct catalogue *to, const struct catalogue *from)
     memcpy(to->kv_used, from->kv_used, sizeof to->kv_used);
 }
 
-/* Reads the records whose keys begin with kind, which is 't', 'k', 'r' or 'u'. */
+/* Reads the records whose keys begin with kind, which is 't', 'k' or one of RUN_LIST_KINDS. */
 static err_t load_kind(struct catalogue *c, struct kv_cursor *cursor, char kind)
 {
     struct bytes key, value;
@@ -132,8 +132,8 @@ static err_t load_kind(struct catalogue *c, struct kv_cursor *cursor, char kind)
     err_t err = kv_seek(cursor, bytes_of(&kind, 1), &key, &value);
     for (; err == OK && key.p[0] == kind; err = kv_next(cursor, &key, &value)) {
         value = kv_cursor_checked(cursor, key, value);
-        if (kind == 'r' || kind == 'u') {
-            TRY((kind == 'r' ? run_lists_decode : run_lists_decode_summed)(&c->runs, key, value));
+        if (strchr(RUN_LIST_KINDS, kind)) {
+            TRY(run_lists_decode(&c->runs, key, value));
             continue;
         }
         TRY(level_table_decode(key, value, &t));
@@ -154,7 +154,7 @@ err_t catalogue_load(struct catalogue *c, struct kv_txn *reader)
     err_t err = kv_cursor_new(reader, LEVEL_META_SLOT, &cursor);
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
-    for (const char *kind = "ktru"; err == OK && *kind; kind++)
+    for (const char *kind = "kt" RUN_LIST_KINDS; err == OK && *kind; kind++)
         err = load_kind(c, cursor, *kind);
     kv_cursor_free(cursor);
     return err;

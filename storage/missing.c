@@ -111,6 +111,7 @@ err_t store_rebuilt(struct store *s, const struct table *const *lost, size_t cou
     err_t err = count ? lost_put(s, buf_bytes(&list)) : OK;
     buf_free(&list);
     TRY(err);
+    TRY(store_forget_lost_writes(s));
     TRY(kv_rebuilt(s->env));
     s->rebuilding = false;
     return OK;

@@ -56,8 +56,10 @@ err_t tree_view_begin(struct store *s, const struct table *t, struct tree_view *
     v->records = NULL;
     v->leaves = 0;
     v->runs = *has ? catalogue_runs(&s->tables, t) : NULL;
+    if (run_list_is_hiding(v->runs))
+        return ERR_CORRUPT;
     TRY(runs_show(s, v->runs, &v->merged));
-    /* The runs have not given up the tokens of a hole that the store's catalogue does not have
+    /* The runs are not hidden at the tokens of a hole that the store's catalogue does not have
      * yet, and their rows may be deleted ones (run_losses.h). */
     if (v->merged.runs_count)
         v->level.map.first_barred_hole = shared.table->blocks.damages + 1;

@@ -237,6 +237,8 @@ void store_close(struct store *s)
     table_counters_free(&s->counters);
     large_cut(&s->large, 0);
     free(s->lost);
+    if (s->refills)
+        horizons_free(s->refills);
     if (s->schema)
         schema_unref(s->schema);
     free(s);
@@ -296,6 +298,7 @@ void store_set_schema(struct store *s, struct schema *schema)
     struct schema *old = s->schema;
     s->schema = schema_ref(schema);
     s->last_table = NULL;
+    s->runs.has_judged_losses = false;
     if (old == NULL) {
         s->to_empty = store_tables_to_empty(s);
         store_indexes_open(s);

@@ -456,9 +456,16 @@ struct store_holes {
 struct store_holes store_holes(const struct store *s, const struct table *t);
 /* True once after holes were made, or found at the start. */
 bool store_holes_are_new(struct store *s, struct now now);
-/* Returns the wall second of that call: repairs that froze later bring back what the holes had. */
-int64_t store_holes_s(const struct store *s);
-/* Lets the table's holes be read again, with what they have now. ERR_BUSY: a job has its turn. */
+/* Notes a repair of a range with all its replicas, whose session began at that time. */
+void store_note_repair(struct store *s, const struct uuid *table_id, struct token after,
+                       struct token to, struct mono_us began);
+/* True if such repairs of all of the range began after store_holes_are_new() was last true. The
+ * stored records of repairs do not serve for this: with a wall clock that is behind, an old one
+ * would seem new. */
+bool store_is_refilled(const struct store *s, const struct table *t, struct token after,
+                       struct token to);
+/* Lets the table's holes be read again, with what they have now, and deletes its hidden rows
+ * (runs/run_losses.h). ERR_BUSY: a job has its turn, or the level still has some of these. */
 err_t store_close_holes(struct store *s, const struct table *t) MUST_USE;
 
 /* --- Partitions that grow too large --- */

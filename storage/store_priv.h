@@ -27,6 +27,7 @@ struct table_counters {
 #define STORE_COUNTER(name, ...) uint64_t name;
 #include "storage/table_counters.def"
         uint64_t damaged_reads;
+        bool refill_has_failed; /* see store_note_refill_failed() */
         /* How many stored blocks its last sweep or direct flush has changed. */
         uint64_t changed_blocks;
         struct store_spread rows, tombstones, runs_searched;
@@ -99,7 +100,9 @@ struct store {
     /* A sum that changes with each new hole, and is 0 without any; and when it was seen to. */
     uint64_t holes_mark;
     bool holes_changed;
-    int64_t holes_s;
+    struct mono_us holes_seen;
+    /* NULL, or when the sessions of store_note_repair() began, in the place of their freezes. */
+    struct horizons *refills;
 
     /* Partitions that jobs found too large, and what that means. */
     struct large_list large;

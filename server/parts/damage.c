@@ -6,6 +6,7 @@
 #include "server/parts/counters.h"
 #include "server/shard/admin_metrics.h"
 #include "server/shard/shard.h"
+#include "storage/runs/runs.h"
 
 #include <stdlib.h>
 
@@ -22,8 +23,25 @@ static err_t note_promises(struct shard *s, const struct table *t)
     return store_state_put(s->store, bytes_str(DAMAGE_PROMISES_KEY), bytes_of(value, sizeof value));
 }
 
+/* Hidden rows may be deleted ones, so they come back only if no repair can replace them. */
+static bool awaits_refill(struct shard *s, const struct table *t)
+{
+    const struct view *v = s->host.coord.view;
+    if (!store_has_hidden_rows(s->store, t) || store_refill_has_failed(s->store, t) ||
+        view_is_only_replica(v, t->ks))
+        return false;
+    for (const struct member *m = v->members; m < v->members + v->members_count; m++)
+        if (m->up && m != view_self(v))
+            return true;
+    return false;
+}
+
 static err_t close_holes(struct shard *s, const struct table *t, uint64_t *dropped)
 {
+    bool has_hidden;
+    TRY(store_unhide_some(s->store, t, &has_hidden));
+    if (has_hidden)
+        return OK;
     uint64_t lost = store_holes(s->store, t).lost;
     TRY(note_promises(s, t));
     TRY(counters_close_holes(s, t));
@@ -55,7 +73,9 @@ err_t damage_drop_some(struct shard *s, const struct table *t, struct tree_posit
                        uint64_t *dropped, bool *more)
 {
     struct buf chunk = {0};
-    *more = true;
+    *more = !awaits_refill(s, t);
+    if (!*more)
+        return OK;
     if (store_has_holes(s->store, t))
         return close_holes(s, t, dropped);
     err_t err = store_tree_entries(s->store, t, TOKEN_MIN, TOKEN_MAX, INT64_MIN, ALL_ENTRIES, 1,

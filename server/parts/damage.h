@@ -22,8 +22,10 @@ struct shard;
 /* Adds the part to a shard, behind its counters. */
 void damage_new(struct shard *s);
 /* Takes one step of giving up what is damaged in a table: it closes the holes, or drops the damaged
- * entries of one chunk from *at on. What was written since stays. Adds the number of entries to
- * *dropped. *more: another step is needed. The caller must be the writer of the data file. */
+ * entries of one chunk from *at on. What was written since stays, and hidden rows become visible.
+ * A table whose hidden rows a repair can still replace is left to that repair. Adds the number of
+ * entries to *dropped. *more: another step is needed. The caller must be the writer of the data
+ * file. */
 err_t damage_drop_some(struct shard *s, const struct table *t, struct tree_position *at,
                        uint64_t *dropped, bool *more) MUST_USE;
 

@@ -10,6 +10,7 @@
 #include "server/shard/admin_metrics.h"
 #include "server/shard/shard.h"
 #include "storage/horizon.h"
+#include "storage/runs/runs.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,19 +22,21 @@ enum {
 
 /* --- A shard's side --------------------------------------------------------------------------- */
 
-/* True if every range of it has a record since the file was set aside, and since its table's holes
+/* True if every range of it was repaired since the file was set aside, and since its table's holes
  * were made. */
 static bool is_back(const struct shard *s, const struct auto_repair_unit *u)
 {
     const struct table *t = schema_table_by_id(s->host.schema, &u->table_id);
-    int64_t lost_s = store_is_rebuilding(s->store) ? store_damaged_s(s->store) : INT64_MIN;
-    if (t && store_has_holes(s->store, t) && store_holes_s(s->store) > lost_s)
-        lost_s = store_holes_s(s->store);
-    for (size_t i = 0; t && lost_s != INT64_MIN && i < u->ranges_count; i++) {
+    for (size_t i = 0; t && i < u->ranges_count; i++) {
         struct repair_range x = u->ranges[i];
+        if (store_has_holes(s->store, t) && !store_is_refilled(s->store, t, x.after, x.to))
+            return false;
+        if (!store_is_rebuilding(s->store))
+            continue;
         /* A repair of the whole keyspace leaves out a table of rounds while it is reserved. */
-        if ((table_is_rounds(t) ? horizon_frozen_s(s->horizons, &t->id, x.after, x.to)
-                                : horizon_repaired_s(s->horizons, t, x.after, x.to)) <= lost_s)
+        if ((table_is_rounds(t)
+                 ? horizon_frozen_s(s->horizons, &t->id, x.after, x.to)
+                 : horizon_repaired_s(s->horizons, t, x.after, x.to)) <= store_damaged_s(s->store))
             return false;
     }
     return true;
@@ -96,12 +99,24 @@ static bool is_among(const struct table *const *tables, size_t count, const stru
     return count > 0;
 }
 
-/* Of tables that were repaired with other replicas throughout. */
+/* Returns the table of a unit if it has holes, and was repaired with other replicas throughout. */
+static const struct table *refilled_table(const struct shard *s, const struct message_rebuild *m,
+                                          size_t unit)
+{
+    const struct table *t = schema_table_by_id(s->host.schema, &m->units[unit].table_id);
+    if (t == NULL || !store_has_holes(s->store, t) || is_among(m->alone, m->alone_count, t))
+        return NULL;
+    for (size_t i = 0; i < m->units_count; i++)
+        if (m->missing[i] && uuid_equal(&m->units[i].table_id, &t->id))
+            return NULL;
+    return t;
+}
+
 static err_t close_holes(struct shard *s, const struct message_rebuild *m)
 {
     for (size_t i = 0; i < m->units_count; i++) {
-        const struct table *t = schema_table_by_id(s->host.schema, &m->units[i].table_id);
-        if (t == NULL || !store_has_holes(s->store, t) || is_among(m->alone, m->alone_count, t))
+        const struct table *t = refilled_table(s, m, i);
+        if (t == NULL)
             continue;
         struct buf b = {0};
         TRY(counters_close_holes(s, t));
@@ -112,7 +127,8 @@ static err_t close_holes(struct shard *s, const struct message_rebuild *m)
     return OK;
 }
 
-/* Fills in the reply. Returns true if the shard is rebuilding and has got everything back. */
+/* Fills in the reply. Returns true if the shard is rebuilding and has got back everything, or one
+ * table: another one may be waiting for the operator. */
 static bool survey(const struct shard *s, struct message_rebuild *m)
 {
     m->missing_count = 0;
@@ -121,8 +137,11 @@ static bool survey(const struct shard *s, struct message_rebuild *m)
         m->missing[i] = !is_back(s, &m->units[i]);
         m->missing_count += m->missing[i];
     }
+    bool has_any = m->missing_count == 0;
+    for (size_t i = 0; !has_any && i < m->units_count; i++)
+        has_any = !m->missing[i] && refilled_table(s, m, i);
     /* A schema that has moved on may have more. */
-    return m->rebuilding && m->missing_count == 0 && m->schema == s->host.schema;
+    return m->rebuilding && has_any && m->schema == s->host.schema;
 }
 
 /* Surveys again, because the jobs that had the file meanwhile may have found new holes. */
@@ -132,10 +151,10 @@ static bool finish(struct file_job *j)
     struct message_rebuild *m = container_of(j, struct message_rebuild, job);
     err_t err = OK;
     if (survey(s, m)) {
-        err = store_is_rebuilding(s->store) ? end_rebuild(s, m) : OK;
+        err = store_is_rebuilding(s->store) && m->missing_count == 0 ? end_rebuild(s, m) : OK;
         if (err == OK)
             err = close_holes(s, m);
-        m->rebuilding = err != OK;
+        m->rebuilding = err != OK || m->missing_count;
     }
     message_reply(&s->out, &m->head, err);
     return false;
@@ -168,6 +187,37 @@ static void say_holes(struct shard *s, const struct table *t)
                s->id, (unsigned long long)h.lost, BYTES_FMT(t->keyspace), BYTES_FMT(t->name),
                (long long)h.from.value, (long long)h.to.value);
     shard_say(s, true, &b);
+}
+
+static void say_refill_failed(struct shard *s, const struct table *t)
+{
+    struct buf b = {0};
+    buf_printf(&b,
+               "shard %u: %.*s.%.*s cannot be restored, because another replica is damaged in the "
+               "same range. The rows that the damaged part may have deleted are hidden, and reads "
+               "of them fail. 'nodetool scrub -s' makes them visible again",
+               s->id, BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+    shard_say(s, true, &b);
+}
+
+err_t rebuild_tell_damage(struct shard *s, const struct table *t, bool has_failed, struct buf *out)
+{
+    if (t == NULL)
+        return ERR_NOT_FOUND;
+    struct token_set lost = {0}, hidden = store_hidden_tokens(s->store, t);
+    if (store_lacks(s->store, t)) {
+        token_set_add(&lost, TOKEN_MIN, TOKEN_MAX);
+    } else if (store_has_holes(s->store, t)) {
+        struct store_holes h = store_holes(s->store, t);
+        token_set_add(&lost, token_before(h.from), h.to);
+    }
+    token_set_put(out, &lost);
+    token_set_put(out, &hidden);
+    if (has_failed && hidden.count && store_note_refill_failed(s->store, t))
+        say_refill_failed(s, t);
+    token_set_free(&lost);
+    token_set_free(&hidden);
+    return OK;
 }
 
 static void tell_of_holes(struct shard *s)

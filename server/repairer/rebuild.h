@@ -14,7 +14,9 @@
  * which were lost with the file, so it purges nothing that was not repaired anew.
  *
  * Holes that damaged pieces have left in a table (store_has_holes()) are closed in the same way,
- * once all units of that table are repaired; meanwhile only reads in them fail.
+ * once all units of that table are repaired; meanwhile only reads in them fail. That deletes the
+ * table's hidden rows (storage/runs/run_losses.h). A repair leaves no record if one replica hides
+ * rows where another one lacks rows (repair/session.c).
  *
  * What nobody else has a replica of stays lost: the node's log says so, and that shard fails reads
  * of such tables until somebody decides. */
@@ -28,6 +30,7 @@ struct repairer;
 struct auto_repair_unit;
 struct keyspace;
 struct view;
+struct table;
 
 /* VERB_REBUILD, shard 0 → a shard. Without needs_reply, a shard → shard 0: it has new holes. */
 struct message_rebuild {
@@ -54,6 +57,11 @@ void rebuild_answer(struct shard *s, struct message_rebuild *m);
 /* Tells control (VERB_LACKS) what the shard lacks of what it had, unless that is *told, and notes
  * it there; and tells the log and shard 0 of new holes. */
 void rebuild_tell(struct shard *s, uint8_t *told);
+
+/* Appends the shard's part of the reply to REPAIR_DAMAGE (repair/wire.h). ERR_NOT_FOUND if t is
+ * NULL. */
+err_t rebuild_tell_damage(struct shard *s, const struct table *t, bool has_failed,
+                          struct buf *out) MUST_USE;
 
 /* Makes what asks, and adds it to the parts of a node's shard 0, behind r. */
 void rebuilder_new(struct shard *s, struct repairer *r);

@@ -230,14 +230,14 @@ static err_t range_sums_chunk(struct repair_shard *r, const struct table *t,
 }
 
 /* The sum of a table with runs needs their corrections. It gets a session of its own, which
- * asks for them. */
+ * asks for them. So does a table with holes, whose sums agree if all replicas hide their rows. */
 static bool is_small(const struct repair_shard *r, const struct table *t)
 {
     struct store_table_stats x;
     store_table_stats(r->shard->store, t, &x);
     uint64_t deletions = x.level_partition_deletions + x.level_range_tombstones;
     return x.level_rows + x.level_static_rows + deletions <= SMALL_ENTRIES_MAX &&
-           !store_has_runs(r->shard->store, t);
+           !store_has_runs(r->shard->store, t) && !store_has_holes(r->shard->store, t);
 }
 
 static err_t sum_range_of_table(struct repair_shard *r, const struct table *t,
@@ -683,6 +683,7 @@ static void repaired(struct repair_shard *r, struct message_repair *m)
                                    .finished_s = wall_s(r->shard->host.now.wall),
                                    .session = a->session};
         uint64_t one;
+        store_note_repair(r->shard->store, &a->table_id, fact.after, fact.to, a->began);
         err = shard_record_repaired(r->shard, &fact, 1, &one);
         seq = one > seq ? one : seq;
     }
@@ -715,6 +716,8 @@ static void flush(struct repair_shard *r, struct message_repair *m)
 {
     const struct repair_ask *a = m->ask;
     err_t err = check_sessionless(r, table_of(r, a), m);
+    if (err == OK && store_hide_after_lost_writes(r->shard->store) != OK)
+        err = ERR_CORRUPT;
     if (err != OK)
         answer(r, m, err);
     else
@@ -746,6 +749,9 @@ static void take_ask(struct repair_shard *r, struct message *m)
         store_runs_unpin(r->shard->store, &a->session);
         horizons_release(r->shard->horizons, &a->session);
         answer(r, x, OK);
+        return;
+    case ASK_DAMAGE:
+        answer(r, x, rebuild_tell_damage(r->shard, table_of(r, a), a->has_failed, &x->bytes));
         return;
     case ASK_HEAL: answer(r, x, heal(r, a)); return;
     case ASK_REPAIRED: repaired(r, x); return;
@@ -779,8 +785,11 @@ static bool message(struct part *p, struct message *m)
 static void tick(struct part *p)
 {
     struct repair_shard *r = of_part(p);
-    if (!r->shard->is_drained)
-        rebuild_tell(r->shard, &r->lacks);
+    if (r->shard->is_drained)
+        return;
+    /* This comes before new writes are flushed, as far as possible. The next turn tries again. */
+    [[maybe_unused]] err_t err = store_hide_after_lost_writes(r->shard->store);
+    rebuild_tell(r->shard, &r->lacks);
 }
 
 static void end_turn(struct part *p)

@@ -341,6 +341,11 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
     };
     so.raises_floors = o->repair_paxos && g->all_replicas && command_move(c) == MOVE_NONE &&
                        repair_plan_floors_obstacle(command_view(c)) == NULL;
+    for (size_t i = 0; i < g->participants_count; i++) {
+        const struct member *m = view_member(command_view(c), g->participants[i]);
+        so.without_damage |=
+            (uint64_t)(!m || !member_knows(command_view(c), m, FEATURE_HIDDEN_ROWS)) << i;
+    }
     so.floor_age_s = command_floor_age_s(c);
     record_whole(c, piece->is_part, &so);
     if (!so.full)

@@ -116,6 +116,7 @@ static bool concerns(const struct topology *t, const struct merged_ask *g, uint1
     case ASK_HEAL: return topology_shard(t, ask->token) == shard;
     case ASK_LEAVES: return g->turn < t->shards && shard_of_turn(t, ask, g->turn) == shard;
     case ASK_SETTLE:
+    case ASK_DAMAGE:
     case ASK_RANGE_SUMS:
     case ASK_ENTRIES: return owns_some(t, ask, shard);
     case ASK_TAKE: return g->takes[shard];
@@ -256,6 +257,14 @@ static err_t merge_floors(struct merged_ask *g, struct repair_answer *a)
     return err;
 }
 
+static void join_bytes(struct merged_ask *g, struct repair_answer *a)
+{
+    struct buf all = buf_in(&g->arena);
+    for (size_t i = 0; i < g->asked.count; i++)
+        buf_put_bytes(&all, buf_bytes(&g->parts[i].bytes));
+    a->bytes = buf_bytes(&all);
+}
+
 static void merge(struct merged_ask *g, struct repair_answer *a)
 {
     *a = (struct repair_answer){.err = OK};
@@ -277,6 +286,7 @@ static void merge(struct merged_ask *g, struct repair_answer *a)
     case ASK_ENTRIES: a->err = merge_entries(g, a); return;
     case ASK_FLOORS: a->err = merge_floors(g, a); return;
     case ASK_LEAVES: take_leaves(g, a); return;
+    case ASK_DAMAGE: join_bytes(g, a); return;
     case ASK_ROWS:
         a->bytes = buf_bytes(&g->parts[0].bytes);
         a->done = g->parts[0].done;

@@ -7,6 +7,7 @@
 #include "server/parts/counters.h"
 #include "server/repairer/rebuild.h"
 #include "storage/kv/kv.h"
+#include "storage/runs/runs.h"
 
 #include <errno.h>
 #include <sys/stat.h>
@@ -90,17 +91,29 @@ static bool can_discard(const struct view *v)
     return true;
 }
 
-/* A shard that has lost log records keeps its rows: no repair has counted on unflushed deletions,
- * and the logs of all replicas may have been damaged at once. A file that has gone back in time
- * may hold rows whose tombstones the others have purged, so its rows go. */
+static bool is_alone(void *view, const struct keyspace *ks)
+{
+    return view_is_only_replica(view, ks);
+}
+
+/* A file that has gone back in time may hold rows whose tombstones the others have purged, so its
+ * rows go. Otherwise the store hides those that the lost writes may have deleted. */
+static err_t begin_rebuild(const struct lost_log *x, struct store *s, bool file_is_older)
+{
+    if (file_is_older && can_discard(x->view))
+        return store_discard(s, wall_s(x->now.wall));
+    TRY(store_begin_rebuild(s, wall_s(x->now.wall)));
+    return store_note_lost_writes(s, x->view->schema, file_is_older ? LOST_OF_RUN : LOST_OF_LOG,
+                                  is_alone, (void *)x->view);
+}
+
 static err_t mark_shard(const struct lost_log *x, uint32_t shard, bool file_is_older,
                         struct fail *fail)
 {
     struct store *s = x->stores[shard];
     err_t err = counters_forget(s);
     if (err == OK && has_peers(x))
-        err = file_is_older && can_discard(x->view) ? store_discard(s, wall_s(x->now.wall))
-                                                    : store_begin_rebuild(s, wall_s(x->now.wall));
+        err = begin_rebuild(x, s, file_is_older);
     return err == OK ? OK
                      : fail_set(fail, err, "shard %u: its data loss cannot be recorded: %s", shard,
                                 err_name(err));
@@ -161,6 +174,16 @@ static void tell(const struct lost_log *x, struct bytes cause, struct bytes loss
                                : "The node continues without them (recover_lost_files)");
 }
 
+/* The replayed writes are hidden with the rest: a lost record may have deleted them too. */
+static err_t flush_and_hide(const struct lost_log *x, uint32_t shard, struct fail *fail)
+{
+    TRY(boot_flush(x->stores[shard], x->now, fail));
+    err_t err = store_hide_after_lost_writes(x->stores[shard]);
+    return err == OK ? OK
+                     : fail_set(fail, err, "shard %u: its data loss cannot be recorded: %s", shard,
+                                err_name(err));
+}
+
 /* Moves all that could be read into the shards' files, and begins the log anew. */
 static err_t restart_log(const struct lost_log *x, struct commitlog *log,
                          const struct replay_loss *losses, struct fail *fail)
@@ -173,7 +196,7 @@ static err_t restart_log(const struct lost_log *x, struct commitlog *log,
     for (uint32_t i = 0; i < shards; i++) {
         if (losses[i].is_open)
             store_skip_to(x->stores[i], store_synced_seq(x->stores[i]) + SEQ_SKIP);
-        TRY(boot_flush(x->stores[i], x->now, fail));
+        TRY(flush_and_hide(x, i, fail));
         flushed[i] = store_flushed_seq(x->stores[i]);
     }
     return commitlog_restart(log, flushed, fail);
@@ -185,6 +208,8 @@ static err_t flush_new_files(const struct lost_log *x, struct fail *fail)
 {
     for (uint32_t i = 0; i < x->directory->shards; i++) {
         struct store *s = x->stores[i];
+        if (store_must_hide(s)) /* the last start was cut short */
+            TRY(flush_and_hide(x, i, fail));
         if (!store_is_rebuilding(s) || store_flushed_seq(s) > 0)
             continue;
         struct fail why = {.arena = fail->arena};

@@ -9,7 +9,8 @@
  *
  * The option recover_lost_files overrides the refusals, except that of node/. A refused start
  * changes nothing that a later one needs. Every step may be repeated after a crash: shards are
- * marked as rebuilding before the evidence of their loss goes. */
+ * marked as rebuilding before the evidence of their loss goes. A shard that has lost log records
+ * also hides the rows that these may have deleted (storage/runs/run_losses.h). */
 #ifndef SERVER_RUN_LOST_FILES_H
 #define SERVER_RUN_LOST_FILES_H
 

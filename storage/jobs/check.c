@@ -14,6 +14,7 @@ struct check_job {
     struct leaf_check walk;
     uint64_t heals; /* of the store, when the leaf in hand was begun */
     bool only_looks, has_begun;
+    struct run_lists runs;
 };
 
 /* If the check has written, how many leaves a tree has may have changed. */
@@ -34,6 +35,7 @@ struct check_job *store_check_begin(struct store *s, const struct table *t, stru
     j->store = s;
     j->schema = schema_ref(s->schema);
     j->table = own;
+    j->runs = run_lists_copy(&s->tables.runs);
     if (after.value < to.value) {
         j->walk.leaf = tree_leaf((struct token){after.value + 1});
         j->walk.to = tree_leaf(to) + 1;
@@ -74,7 +76,7 @@ static err_t check_some(struct check_job *j, struct kv_txn *txn, uint64_t work_m
     err = level_writer_begin(&w, txn, &record, &setup);
     if (err == OK)
         err = leaf_check_some(&j->walk, &w, j->table, work_max);
-    err = runs_end_writer(j->store, j->table, NULL, &w, err, NULL);
+    err = runs_end_writer(j->store, j->table, &j->runs, &w, err, NULL);
     j->walk.puts += w.puts;
     j->walk.result.lost += record.blocks.lost - known;
     return err == OK ? level_table_put(txn, &record) : err;
@@ -115,6 +117,7 @@ err_t store_check_end(struct store *s, struct check_job *j, struct check_result 
     if (out)
         *out = j->walk.result;
     leaf_check_free(&j->walk);
+    run_lists_free(&j->runs);
     schema_unref(j->schema);
     free(j);
     return err;

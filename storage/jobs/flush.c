@@ -294,6 +294,9 @@ static err_t merge_table(struct flush_job *j, struct progress *p, struct kv_txn 
     TRY(table_merge_record(&p->tables, table, &stored));
     ensure(stored->incarnation == table->incarnation); /* others were emptied first */
     const struct run_list *runs = catalogue_runs(&p->tables, table);
+    /* Its run could not be written, and in the level its rows would be hidden with the old ones. */
+    if (p->phase == FLUSH_ROWS && run_list_is_hiding(runs))
+        return ERR_DISK_FULL;
     struct table_merge m = {.rules = flush_rules(table, j->now_s, &j->counters)};
     m.rules.mortal = &j->mortal;
     m.runs = &p->tables.runs;
@@ -302,7 +305,7 @@ static err_t merge_table(struct flush_job *j, struct progress *p, struct kv_txn 
         err = p->phase == FLUSH_COPIED
                   ? copied_write(&j->copied, p->copied_pass, &p->copied_at[p->copied_pass], &m.w,
                                  &m.rules, work_max, work, &j->corrupt_values)
-                  : merge_memtable(j, p, &m, runs == NULL || runs->count == 0, work_max, work);
+                  : merge_memtable(j, p, &m, runs == NULL, work_max, work);
     return table_merge_end(&m, txn, err);
 }
 

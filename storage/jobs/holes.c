@@ -14,14 +14,25 @@ bool store_holes_are_new(struct store *s, struct now now)
 {
     bool are_new = s->holes_changed && s->holes_mark;
     if (are_new)
-        s->holes_s = wall_s(now.wall);
+        s->holes_seen = now.mono;
     s->holes_changed = false;
     return are_new;
 }
 
-int64_t store_holes_s(const struct store *s)
+void store_note_repair(struct store *s, const struct uuid *table_id, struct token after,
+                       struct token to, struct mono_us began)
 {
-    return s->holes_changed ? INT64_MAX : s->holes_s;
+    if (s->holes_mark == 0)
+        return;
+    s->refills = s->refills ? s->refills : horizons_new();
+    horizons_repaired(s->refills, table_id, after, to, began.us);
+}
+
+bool store_is_refilled(const struct store *s, const struct table *t, struct token after,
+                       struct token to)
+{
+    return !s->holes_changed && s->refills &&
+           horizon_frozen_s(s->refills, &t->id, after, to) > s->holes_seen.us;
 }
 
 struct store_holes store_holes(const struct store *s, const struct table *table)
@@ -33,7 +44,7 @@ struct store_holes store_holes(const struct store *s, const struct table *table)
 err_t store_close_holes(struct store *s, const struct table *table)
 {
     struct kv_txn *txn;
-    if (store_is_busy(s))
+    if (store_is_busy(s) || run_list_is_hiding(catalogue_runs(&s->tables, table)))
         return ERR_BUSY;
     if (!store_has_holes(s, table))
         return OK;
@@ -47,7 +58,7 @@ err_t store_close_holes(struct store *s, const struct table *table)
     struct run_list *l = run_lists_find(&runs, t.kv_slot);
     err_t err = level_table_put(txn, &t);
     if (err == OK && l) {
-        token_set_free(&l->lost);
+        run_list_close_holes(l);
         err = run_lists_store(&runs, txn, l);
     }
     run_lists_free(&runs);
@@ -58,6 +69,7 @@ err_t store_close_holes(struct store *s, const struct table *table)
         return err;
     }
     TRY(kv_write_commit(txn));
+    table_counters_of(&s->counters, table->slot)->refill_has_failed = false;
     err = store_tables_load(s);
     s->holes_changed = changed; /* those of other tables are as old as they were */
     /* Where a row's newest version is lost for good, an older one shows, whose entry may be

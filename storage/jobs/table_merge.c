@@ -57,7 +57,7 @@ err_t table_merge_begin(struct table_merge *m, const struct store *s, struct kv_
 err_t table_merge_end(struct table_merge *m, struct kv_txn *txn, err_t err)
 {
     err = hash_tree_end(&m->tree, err);
-    err = runs_end_writer(m->store, m->rules.table, m->runs, &m->w, err, &m->runs_gave_up);
+    err = runs_end_writer(m->store, m->rules.table, m->runs, &m->w, err, &m->has_hidden);
     return err == OK ? (m->is_kept ? level_kept_put : level_table_put)(txn, m->w.table) : err;
 }
 

@@ -18,7 +18,7 @@ struct table_merge {
     /* The arguments of runs_end_writer(). The caller sets `runs` if it has lists of its own. */
     const struct store *store;
     struct run_lists *runs;
-    bool runs_gave_up;
+    bool has_hidden;
 };
 /* Returns the record in the table's slot, which is added if there is none. ERR_FULL: the file has
  * no database left. */

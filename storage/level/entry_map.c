@@ -202,14 +202,14 @@ void map_state_count_loss(struct map_state *s, uint64_t from, uint64_t to, uint3
     s->lost += lost;
 }
 
-static void count_lost(struct map_memory *y, uint64_t from, uint64_t to, uint32_t lost,
-                       struct bytes stored_times)
+static void note_loss(struct map_memory *y, uint64_t from, uint64_t to)
 {
-    struct piece_times times = times_take(stored_times);
-    struct map_loss loss = {from, to, times.has_mortal ? times.expiry.least_s : INT64_MAX};
-    if (times.is_unknown)
-        loss.first_deletion_s = INT64_MIN;
-    buf_put(&y->losses, &loss, sizeof loss);
+    buf_put(&y->losses, &(struct map_loss){from, to}, sizeof(struct map_loss));
+}
+
+static void count_lost(struct map_memory *y, uint64_t from, uint64_t to, uint32_t lost)
+{
+    note_loss(y, from, to);
     y->holes_from = y->made_holes && y->holes_from < from ? y->holes_from : from;
     y->made_holes = true;
     map_state_count_loss(y->state, from, to, lost);
@@ -231,7 +231,7 @@ static err_t make_hole(const struct entry_map *m, struct cursor *c, const struct
     if (err != OK && err != ERR_NOT_FOUND)
         return err;
     count_lost(y, err == OK ? token_bytes(before) : 0, token_bytes(piece_bound(p)),
-               head->count ? head->count : 1, head->times);
+               head->count ? head->count : 1);
     map_open(m, c);
     return OK;
 }
@@ -247,6 +247,9 @@ static err_t of_payload(const struct entry_map *m, const struct block_entry *e, 
 {
     if (err == ERR_CORRUPT && awaits_no_repair(m))
         note_damage(m, entry_key(e));
+    /* A writer may be about to mark it, and to let it collect the rows of a run. */
+    if (err == ERR_CORRUPT && m->memory->state && e->state != ENTRY_MARKED)
+        note_loss(m->memory, token_bytes(entry_key(e)), token_bytes(entry_key(e)));
     return err;
 }
 
@@ -254,7 +257,7 @@ void entry_map_count_loss(const struct entry_map *m, struct bytes key)
 {
     if (!awaits_no_repair(m))
         return;
-    count_lost(m->memory, token_bytes(key), token_bytes(key), 1, BYTES_NULL);
+    count_lost(m->memory, token_bytes(key), token_bytes(key), 1);
     m->memory->state->damages++;
 }
 
@@ -269,7 +272,7 @@ void entry_map_count_lost_extents(const struct entry_map *m, struct bytes from, 
     if (!m->state->has_extents || bytes_compare(from, MAP_FIRST_KEY) >= 0 ||
         (to.n && bytes_compare(to, EXTENTS_PREFIX) <= 0))
         return;
-    count_lost(m->memory, token_of_extent(from, 0), token_of_extent(to, UINT64_MAX), 1, BYTES_NULL);
+    count_lost(m->memory, token_of_extent(from, 0), token_of_extent(to, UINT64_MAX), 1);
     m->memory->state->damages++;
 }
 

@@ -165,8 +165,6 @@ bool entry_map_made_holes(const struct entry_map *m, uint64_t *from);
 struct map_loss {
     /* The first eight bytes, as numbers, of two keys between which they lay. */
     uint64_t from, to;
-    /* None of their atoms was deleted or has expired before this second. */
-    int64_t first_deletion_s;
 };
 /* Returns how many losses this writer has met. *out is valid until it meets another, or ends. */
 size_t entry_map_losses(const struct entry_map *m, const struct map_loss **out);

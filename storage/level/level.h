@@ -115,6 +115,8 @@ struct level_view {
  * the entries would tell. */
 err_t level_prefix_find(const struct level_view *v, struct token token, struct bytes pk,
                         struct level_prefix *out, bool *found) MUST_USE;
+/* Returns the partition that a key belongs to. False if the key ends before its kind. */
+bool level_prefix_of_key(struct bytes key, struct level_prefix *out);
 
 /* Has the page of the partition's first row read, if that is worth it: see kv_ahead.h. */
 void level_ask(const struct level_view *v, struct kv_ahead *a, struct token token, struct bytes pk);

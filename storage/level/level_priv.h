@@ -34,9 +34,6 @@ static inline void level_chunk_key_make(struct level_key *k, const struct level_
     k->n += LEVEL_ORDINAL_BYTES;
 }
 
-/* Returns the partition that a key belongs to. False if the key ends before its kind. */
-bool level_prefix_of_key(struct bytes key, struct level_prefix *out);
-
 /* Returns the kind of a key that begins with the prefix, and what follows it; false for another
  * key. */
 static inline bool level_key_parse(struct bytes key, const struct level_prefix *p,

@@ -104,6 +104,8 @@ bool run_excludes(const struct run *r, struct token token, bool leaves_cold)
 int64_t runs_least_us(const struct run_list *l, struct token token)
 {
     int64_t least_us = INT64_MAX;
+    if (l && l->hidden.tokens.count && token_set_has(&l->hidden.tokens, token))
+        return INT64_MIN;
     for (size_t i = 0; l && i < l->count; i++) {
         const struct run *r = &l->runs[i];
         if (r->file->times.least_us < least_us && !token_set_has(&r->void_tokens, token) &&

@@ -32,6 +32,8 @@ struct run_file {
     bool is_listed;
     /* True once a job has found it damaged. */
     bool is_damaged;
+    /* Atomic. True if this process has flushed it, and no repair has summed it since. */
+    bool is_unrepaired;
 };
 
 /* Returns a file that is not open. */
@@ -54,8 +56,8 @@ err_t run_reader_may_have(const struct run_reader *r, struct token token, bool *
 /* A quick test for the shard's thread, which needs no reader: true if the run's filter excludes the
  * token. With leaves_cold it is false unless that part of the filter is known to be in memory. */
 bool run_excludes(const struct run *r, struct token token, bool leaves_cold);
-/* Returns the least timestamp that the live runs may have at a token, or INT64_MAX. l may be NULL.
- * It is for the thread that has the turn to write the level. */
+/* Returns the least timestamp that live or hidden runs may have at a token, or INT64_MAX. l may be
+ * NULL. It is for the thread that has the turn to write the level. */
 int64_t runs_least_us(const struct run_list *l, struct token token);
 /* False if the run is void in all that the command reads from pos on, or its clustering keys are
  * outside the command's slices. */

@@ -51,6 +51,15 @@ static bool helps_repair(const struct store *s, const struct table *t, const str
            !rows_are_dense(s, t, bytes, partitions);
 }
 
+/* New rows must not mix with those of the level that are, or are about to be, hidden. */
+static bool avoids_level(const struct run_list *l)
+{
+    for (size_t i = 0; l && i < l->count; i++)
+        if (run_file_is_damaged(l->runs[i].file))
+            return l->count < RUNS_MAX;
+    return run_list_is_hiding(l) && l->count < RUNS_MAX;
+}
+
 /* A table that has runs goes on with them, since rows that overtake them would rewrite the
  * level before its sweep. */
 static bool wants_run(const struct store *s, const struct table *t, uint64_t bytes,
@@ -85,6 +94,7 @@ static uint64_t count_keys(const struct memtable *m, const struct table *t,
 void run_flush_plan(struct run_flush *f, struct store *s, struct now now)
 {
     struct memtable_table m;
+    bool is_roomy = s->options.runs && has_room(s);
     for (size_t i = 0; memtable_table_next(s->frozen, &i, &m);) {
         const struct table *t = schema_table_by_id(s->schema, &m.table_id);
         uint64_t bytes = memtable_bytes(s->frozen);
@@ -92,10 +102,10 @@ void run_flush_plan(struct run_flush *f, struct store *s, struct now now)
         if (t == NULL || t->slot != m.slot || t->incarnation != m.incarnation)
             continue;
         uint64_t keys = count_keys(s->frozen, t, &m);
-        if (!wants_run(s, t, bytes, keys, f->count))
-            continue;
-        if (f->count == 0 && (s->runs.lacks_room = !has_room(s)))
-            return;
+        if (keys == 0 || !avoids_level(catalogue_runs(&s->tables, t))) {
+            if (!wants_run(s, t, bytes, keys, f->count) || (s->runs.lacks_room = !is_roomy))
+                continue;
+        }
         uint64_t number = s->runs.next_number++;
         f->runs = xrealloc(f->runs, (f->count + 1) * sizeof *f->runs);
         f->runs[f->count++] = (struct planned_run){
@@ -171,6 +181,8 @@ void run_flush_end(struct run_flush *f, struct store *s, err_t err)
         store_runs_retire(s, run_writer_abandon(&f->writer));
     for (const struct planned_run *p = f->runs; p < f->runs + f->count; p++) {
         s->runs.totals.flush_written_bytes += p->run.identity.bytes;
+        if (p->is_written)
+            store_runs_note_flushed(s, &p->run);
         if (p->is_written && !is_unsure)
             store_runs_retire(s, run_file_new(p->run.first, p->run.last));
     }

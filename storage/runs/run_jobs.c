@@ -43,17 +43,19 @@ static uint64_t bytes_of_runs(const struct run_list *l, uint64_t first, uint64_t
     return bytes;
 }
 
-/* tokens NULL: all. False if there is nothing to sweep. */
+/* tokens NULL: all. False if there is nothing to sweep. A sweep lasts at least until the level has
+ * no hidden rows, which is how a repair waits for that. */
 static bool add_sweep(struct store *s, const struct table *t, const struct token_set *tokens,
                       uint64_t ticket)
 {
     const struct run_list *l = catalogue_runs(&s->tables, t);
-    if (l == NULL || l->count == 0 || (tokens && !run_list_is_live_in(l, UINT64_MAX, tokens)))
+    if (!run_list_is_hiding(l) &&
+        (l == NULL || l->count == 0 || (tokens && !run_list_is_live_in(l, UINT64_MAX, tokens))))
         return false;
     struct sweep *w = xmalloc(sizeof *w);
     *w = (struct sweep){.table_id = t->id,
                         .incarnation = t->incarnation,
-                        .last = l->runs[l->count - 1].last,
+                        .last = l->count ? l->runs[l->count - 1].last : 0,
                         .tokens =
                             tokens ? token_set_copy(tokens) : token_set_of(TOKEN_MIN, TOKEN_MAX),
                         .ticket = ticket,
@@ -185,6 +187,7 @@ static bool plan_compaction(const struct store *s, const struct run_list *l,
         return false;
     struct run_compaction c = {.table_id = t->id,
                                .incarnation = t->incarnation,
+                               .damages = catalogue_record(&s->tables, t)->blocks.damages,
                                .reported = TOKEN_MIN,
                                .place.done = TOKEN_MIN};
     for (size_t i = 0; i < count; i++) {
@@ -244,6 +247,7 @@ void store_run_jobs_close(struct store *s)
     free(s->runs.sweeps);
     if (s->runs.compaction)
         remove_compaction(s);
+    runs_end_hiding(s);
 }
 
 /* --- What there is to do ---------------------------------------------------------------------- */
@@ -255,22 +259,43 @@ static bool has_summed(const struct store *s, const struct sweep *w, const struc
                             !level_table_has_tree(catalogue_record(&s->tables, t), t));
 }
 
+static bool is_finished(const struct store *s, const struct sweep *w, const struct table *t,
+                        const struct run_list *l)
+{
+    return !run_list_is_hiding(l) &&
+           (has_summed(s, w, t) ||
+            !run_list_is_live_in(l, w->only_sums ? UINT64_MAX : w->last, &w->tokens));
+}
+
+/* A repair compares these runs only after this. */
+static void note_repaired(const struct run_list *l, const struct sweep *w)
+{
+    for (size_t i = 0; w->only_sums && i < l->count && l->runs[i].first <= w->last; i++)
+        __atomic_store_n(&l->runs[i].file->is_unrepaired, false, __ATOMIC_RELAXED);
+}
+
 static void remove_finished(struct store *s)
 {
     struct run_list *l = NULL;
+    const struct run_hiding *h = s->runs.hiding;
+    if (h && (h->is_over || !find_table(s, &h->table_id, h->incarnation, &l)))
+        runs_end_hiding(s);
     const struct run_compaction *c = s->runs.compaction;
     const struct table *compacted = c ? find_table(s, &c->table_id, c->incarnation, &l) : NULL;
     s->runs.totals.aborted += c && c->is_cancelled;
-    if (c && (c->is_cancelled || !can_compact(s, compacted, l) || !has_inputs(l, &c->writer.run)))
+    if (c && (c->is_cancelled || !can_compact(s, compacted, l) || !has_inputs(l, &c->writer.run) ||
+              c->damages != catalogue_record(&s->tables, compacted)->blocks.damages))
         remove_compaction(s);
     for (size_t i = s->runs.sweeps_count; i-- > 0;) {
         const struct sweep *w = s->runs.sweeps[i];
         const struct table *t = find_table(s, &w->table_id, w->incarnation, &l);
         s->runs.totals.aborted += w->is_cancelled && !w->only_sums;
-        if (w->is_cancelled || t == NULL || has_summed(s, w, t) ||
-            !run_list_is_live_in(l, w->only_sums ? UINT64_MAX : w->last, &w->tokens) ||
-            (w->ticket == 0 && store_runs_are_paused(s, store_table_of_runs(s, l))))
+        if (w->is_cancelled || t == NULL || is_finished(s, w, t, l) ||
+            (w->ticket == 0 && store_runs_are_paused(s, store_table_of_runs(s, l)))) {
+            if (t)
+                note_repaired(l, w);
             remove_sweep(s, i);
+        }
     }
 }
 
@@ -304,7 +329,9 @@ static void add_due(struct store *s, struct now now)
     for (size_t i = 0; i < s->tables.runs.count; i++) {
         const struct run_list *l = &s->tables.runs.items[i];
         const struct table *t = store_table_of_runs(s, l);
-        if (t && !store_runs_are_paused(s, t))
+        if (t && run_list_is_hiding(l) && s->runs.hiding == NULL && s->runs.retired.count == 0)
+            (void)runs_begin_hiding(s, t, l);
+        if (t && !store_runs_are_paused(s, t) && !run_list_is_hiding(l))
             add_due_sweep(s, t, l, now);
     }
     if (s->runs.compaction == NULL && s->runs.retired.count == 0)
@@ -376,7 +403,7 @@ static struct run_job *begin_sweep(struct store *s, struct sweep *w, bool may_wr
 {
     struct run_list *l;
     const struct table *t = find_table(s, &w->table_id, w->incarnation, &l);
-    if (!files_are_known(l) || awaits_sweep(s, w))
+    if (!files_are_known(l) || awaits_sweep(s, w) || run_list_is_hiding(l))
         return NULL;
     /* A copy of the file repeats each change on the thread of the flushes, which wait meanwhile. */
     may_write = may_write && !kv_copy_is_behind(s->env);
@@ -417,10 +444,24 @@ static struct run_job *begin_compaction(struct store *s, bool may_write, bool *w
     return j;
 }
 
+static struct run_job *begin_hiding(struct store *s, bool may_write, bool *waits)
+{
+    struct run_list *l;
+    const struct run_hiding *h = s->runs.hiding;
+    *waits |= h && !may_write;
+    if (h == NULL || !may_write)
+        return NULL;
+    struct run_job *j = job_new(s, RUN_HIDE);
+    take_table(j, find_table(s, &h->table_id, h->incarnation, &l), 0, 0);
+    j->is_urgent = true;
+    return j;
+}
+
 bool store_has_run_work(const struct store *s)
 {
     const struct store_runs *r = &s->runs;
-    return r->listed.count || r->retired.count || r->sweeps_count || r->compaction;
+    return r->listed.count || r->retired.count || r->sweeps_count || r->compaction ||
+           s->tables.runs.count || r->hiding;
 }
 
 struct run_job *store_run_job_begin(struct store *s, struct now now, bool may_write, bool *waits)
@@ -441,11 +482,12 @@ struct run_job *store_run_job_begin(struct store *s, struct now now, bool may_wr
     add_due(s, now);
     runs_judge_backlog(s, now.mono);
     may_write = may_write && !store_is_busy(s);
-    size_t count = s->runs.sweeps_count + 1, before = s->runs.turn;
+    size_t count = s->runs.sweeps_count + 2, before = s->runs.turn;
     for (size_t i = 1; i <= count && j == NULL; i++) {
         size_t at = (before + i) % count;
-        j = at ? begin_sweep(s, s->runs.sweeps[at - 1], may_write, waits)
-               : begin_compaction(s, may_write, waits);
+        j = at == 0           ? begin_compaction(s, may_write, waits)
+            : at == count - 1 ? begin_hiding(s, may_write, waits)
+                              : begin_sweep(s, s->runs.sweeps[at - 1], may_write, waits);
         s->runs.turn = j ? at : before;
     }
     s->runs.throttle.is_on &= j || *waits || s->runs.throttle.waits_to_sweep;
@@ -454,7 +496,7 @@ struct run_job *store_run_job_begin(struct store *s, struct now now, bool may_wr
 
 bool run_job_writes_level(const struct run_job *j)
 {
-    return j->kind == RUN_REPLACE || j->kind == RUN_SWEEP || j->kind == RUN_SUM;
+    return j->kind != RUN_REMOVE && j->kind != RUN_COMPACT;
 }
 
 bool run_job_is_urgent(const struct run_job *j)
@@ -550,6 +592,8 @@ struct run_result store_run_job_end(struct store *s, struct run_job *j, err_t er
         end_sweep(s, j, err, &result);
     if (j->kind == RUN_SUM && err == OK)
         end_summing(s, j);
+    if (j->kind == RUN_HIDE && err != OK)
+        runs_end_hiding(s);
     if (j->kind == RUN_COMPACT)
         end_compaction(s, j, err);
     if (j->kind == RUN_REPLACE && err == OK)

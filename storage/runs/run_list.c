@@ -19,20 +19,38 @@ struct run_list *run_lists_get(struct run_lists *all, uint32_t kv_slot)
     return &all->items[all->count++];
 }
 
+static void add_run(struct run **runs, size_t *count, const struct run *r)
+{
+    *runs = xrealloc(*runs, (*count + 1) * sizeof **runs);
+    struct run *added = &(*runs)[(*count)++];
+    *added = *r;
+    added->summed = token_set_copy(&r->summed);
+    added->void_tokens = token_set_copy(&r->void_tokens);
+}
+
 void run_list_add(struct run_list *l, const struct run *r)
 {
-    l->runs = xrealloc(l->runs, (l->count + 1) * sizeof *l->runs);
-    l->runs[l->count] = *r;
-    l->runs[l->count].summed = token_set_copy(&r->summed);
-    l->runs[l->count++].void_tokens = token_set_copy(&r->void_tokens);
+    add_run(&l->runs, &l->count, r);
+}
+
+void run_list_add_hidden(struct run_list *l, const struct run *r)
+{
+    add_run(&l->hidden.runs, &l->hidden.count, r);
 }
 
 struct run_list run_list_copy(const struct run_list *l)
 {
-    struct run_list copy = {
-        .kv_slot = l->kv_slot, .slot = l->slot, .lost = token_set_copy(&l->lost)};
+    const struct hidden_rows *h = &l->hidden;
+    struct run_list copy = {.kv_slot = l->kv_slot,
+                            .slot = l->slot,
+                            .lost = token_set_copy(&l->lost),
+                            .hidden = {.tokens = token_set_copy(&h->tokens),
+                                       .in_level = token_set_copy(&h->in_level),
+                                       .is_copied = h->is_copied}};
     for (size_t i = 0; i < l->count; i++)
         run_list_add(&copy, &l->runs[i]);
+    for (size_t i = 0; i < h->count; i++)
+        run_list_add_hidden(&copy, &h->runs[i]);
     return copy;
 }
 
@@ -52,12 +70,29 @@ static void run_free(struct run *r)
     token_set_free(&r->summed);
 }
 
+void run_list_drop_hidden(struct run_list *l, size_t at)
+{
+    run_free(&l->hidden.runs[at]);
+    l->hidden.runs[at] = l->hidden.runs[--l->hidden.count];
+}
+
+void run_list_close_holes(struct run_list *l)
+{
+    while (l->hidden.count)
+        run_list_drop_hidden(l, 0);
+    free(l->hidden.runs);
+    token_set_free(&l->hidden.tokens);
+    token_set_free(&l->hidden.in_level);
+    l->hidden = (struct hidden_rows){0};
+    token_set_free(&l->lost);
+}
+
 void run_list_free(struct run_list *l)
 {
     for (size_t i = 0; i < l->count; i++)
         run_free(&l->runs[i]);
     free(l->runs);
-    token_set_free(&l->lost);
+    run_list_close_holes(l);
     *l = (struct run_list){.kv_slot = l->kv_slot};
 }
 
@@ -149,6 +184,39 @@ bool run_list_void(struct run_list *l, uint64_t last, const struct token_set *to
     return true;
 }
 
+/* Returns the hidden run that has the same file. A new one is void everywhere. */
+static struct run *hidden_twin(struct run_list *l, const struct run *r)
+{
+    for (struct run *h = l->hidden.runs; h < l->hidden.runs + l->hidden.count; h++)
+        if (h->first == r->first && h->last == r->last)
+            return h;
+    run_list_add_hidden(l, r);
+    struct run *h = &l->hidden.runs[l->hidden.count - 1];
+    token_set_include(&h->void_tokens, TOKEN_MIN, TOKEN_MAX);
+    return h;
+}
+
+bool run_list_hide_one(struct run_list *l, size_t at, const struct token_set *tokens)
+{
+    const struct run *r = &l->runs[at];
+    struct token_set live = token_set_combine(TOKENS_OF_FIRST_ALONE, tokens, &r->void_tokens);
+    bool is_live = live.count > 0;
+    if (is_live) {
+        token_set_change(TOKENS_OF_FIRST_ALONE, &hidden_twin(l, r)->void_tokens, &live);
+        token_set_change(TOKENS_OF_EITHER, &l->hidden.tokens, tokens);
+        run_list_void_one(l, at, tokens);
+    }
+    token_set_free(&live);
+    return is_live;
+}
+
+void run_list_hide_level(struct run_list *l, const struct token_set *tokens)
+{
+    token_set_change(TOKENS_OF_EITHER, &l->hidden.tokens, tokens);
+    token_set_change(TOKENS_OF_EITHER, &l->hidden.in_level, tokens);
+    l->hidden.is_copied = false;
+}
+
 static uint64_t void_width(const struct run *r)
 {
     uint64_t width = 0;
@@ -237,15 +305,6 @@ err_t run_list_decode(struct run_list *l, struct bytes payload)
     return cur_ok(&c) ? OK : ERR_CORRUPT;
 }
 
-err_t run_lists_decode(struct run_lists *all, struct bytes key, struct bytes value)
-{
-    struct bytes payload;
-    if (key.n != KEY_BYTES)
-        return ERR_CORRUPT;
-    TRY(value_decode(key, value, &payload));
-    return run_list_decode(run_lists_get(all, load_be32(key.p + 1)), payload);
-}
-
 void run_list_encode(const struct run_list *l, struct buf *out)
 {
     token_set_put(out, &l->lost);
@@ -253,31 +312,39 @@ void run_list_encode(const struct run_list *l, struct buf *out)
         put_run(out, &l->runs[i]);
 }
 
-err_t run_lists_decode_summed(struct run_lists *all, struct bytes key, struct bytes value)
+static void take_hidden(struct cur *c, struct run_list *l)
 {
-    struct bytes payload;
-    struct run_list *l = key.n == KEY_BYTES ? run_lists_find(all, load_be32(key.p + 1)) : NULL;
-    if (l == NULL)
-        return ERR_CORRUPT;
-    TRY(value_decode(key, value, &payload));
-    struct cur c = cur_of(payload);
-    for (size_t i = 0; i < l->count; i++)
-        token_set_read(&c, &l->runs[i].summed);
-    return cur_ok(&c) && cur_at_end(&c) ? OK : ERR_CORRUPT;
+    token_set_read(c, &l->hidden.tokens);
+    token_set_read(c, &l->hidden.in_level);
+    l->hidden.is_copied = cur_u8(c);
+    while (cur_ok(c) && !cur_at_end(c)) {
+        struct run r = {0};
+        take_run(c, &r);
+        if (cur_ok(c))
+            run_list_add_hidden(l, &r);
+        token_set_free(&r.void_tokens);
+    }
 }
 
-err_t run_lists_load(struct run_lists *all, struct kv_txn *txn, uint32_t kv_slot)
+err_t run_lists_decode(struct run_lists *all, struct bytes key, struct bytes value)
 {
-    uint8_t space[KEY_BYTES];
-    struct bytes key = key_of(space, 'r', kv_slot), value;
-    err_t err = kv_get(txn, LEVEL_META_SLOT, key, &value);
-    if (err == OK)
-        err = run_lists_decode(all, key, value);
-    if (err == OK)
-        err = kv_get(txn, LEVEL_META_SLOT, key = key_of(space, 'u', kv_slot), &value);
-    if (err == OK)
-        err = run_lists_decode_summed(all, key, value);
-    return err == ERR_NOT_FOUND ? OK : err;
+    struct bytes payload;
+    if (key.n != KEY_BYTES)
+        return ERR_CORRUPT;
+    TRY(value_decode(key, value, &payload));
+    if (key.p[0] == 'r')
+        return run_list_decode(run_lists_get(all, load_be32(key.p + 1)), payload);
+    struct run_list *l = run_lists_find(all, load_be32(key.p + 1));
+    struct cur c = cur_of(payload);
+    if (key.p[0] == 'h' && (l == NULL || l->lost.count == 0))
+        return OK; /* release 0.2.4 has closed the holes, and left this record */
+    if (l == NULL)
+        return ERR_CORRUPT;
+    if (key.p[0] == 'h')
+        take_hidden(&c, l);
+    for (size_t i = 0; key.p[0] == 'u' && i < l->count; i++)
+        token_set_read(&c, &l->runs[i].summed);
+    return cur_ok(&c) && cur_at_end(&c) ? OK : ERR_CORRUPT;
 }
 
 bool run_list_has_summed(const struct run_list *l, struct kv_txn *txn)
@@ -306,6 +373,7 @@ err_t run_lists_drop(struct run_lists *all, struct kv_txn *txn, uint32_t kv_slot
     *l = all->items[--all->count];
     TRY(corrections_drop(txn, kv_slot));
     TRY(store_record(txn, 'u', kv_slot, &(struct buf){0}));
+    TRY(store_record(txn, 'h', kv_slot, &(struct buf){0}));
     return store_record(txn, 'r', kv_slot, &(struct buf){0});
 }
 
@@ -320,6 +388,19 @@ static err_t store_summed(struct kv_txn *txn, const struct run_list *l)
     return store_record(txn, 'u', l->kv_slot, &b);
 }
 
+static err_t store_hidden(struct kv_txn *txn, const struct run_list *l)
+{
+    struct buf b = {0};
+    if (l->hidden.tokens.count) {
+        token_set_put(&b, &l->hidden.tokens);
+        token_set_put(&b, &l->hidden.in_level);
+        buf_u8(&b, l->hidden.is_copied);
+    }
+    for (size_t i = 0; i < l->hidden.count; i++)
+        put_run(&b, &l->hidden.runs[i]);
+    return store_record(txn, 'h', l->kv_slot, &b);
+}
+
 err_t run_lists_store(struct run_lists *all, struct kv_txn *txn, struct run_list *l)
 {
     struct buf b = {0};
@@ -329,6 +410,7 @@ err_t run_lists_store(struct run_lists *all, struct kv_txn *txn, struct run_list
     if (l->count == 0 && l->lost.count == 0)
         return run_lists_drop(all, txn, l->kv_slot);
     TRY(store_summed(txn, l));
+    TRY(store_hidden(txn, l));
     run_list_encode(l, &b);
     return store_record(txn, 'r', l->kv_slot, &b);
 }

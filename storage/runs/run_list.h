@@ -56,7 +56,25 @@ struct run_list {
     /* Where a sweep has passed over a damaged run. Reads fail there as they do in a hole, until the
      * table's holes are closed. */
     struct token_set lost;
+    /* The rows that the lost parts may have deleted (run_losses.h). */
+    struct hidden_rows {
+        /* Where there may be some. These tokens are lost, too. */
+        struct token_set tokens;
+        /* Each is void except where its rows are hidden. One may share its file with a listed
+         * run. */
+        struct run *runs;
+        size_t count;
+        /* Where the level still has some, and whether one of these runs has a copy of those. */
+        struct token_set in_level;
+        bool is_copied;
+    } hidden;
 };
+
+/* True while hidden rows are in the level. l may be NULL. */
+static inline bool run_list_is_hiding(const struct run_list *l)
+{
+    return l && l->hidden.in_level.count;
+}
 
 struct run_lists {
     struct run_list *items;
@@ -78,16 +96,14 @@ struct run_list *run_lists_get(struct run_lists *all, uint32_t kv_slot);
 err_t run_lists_store(struct run_lists *all, struct kv_txn *txn, struct run_list *l) MUST_USE;
 /* Deletes the table's list, if it has one. */
 err_t run_lists_drop(struct run_lists *all, struct kv_txn *txn, uint32_t kv_slot) MUST_USE;
-/* Adds the list that a record of the meta slot holds. Returns ERR_CORRUPT. */
+/* Adds what a record of the meta slot holds. The kinds of records come in this order. Returns
+ * ERR_CORRUPT. */
+#define RUN_LIST_KINDS "ruh"
 err_t run_lists_decode(struct run_lists *all, struct bytes key, struct bytes value) MUST_USE;
-/* Appends the payload of such a record. */
+/* Appends the payload of the first kind, which has no hidden rows. */
 void run_list_encode(const struct run_list *l, struct buf *out);
 /* Fills an empty list from it. Returns ERR_CORRUPT. */
 err_t run_list_decode(struct run_list *l, struct bytes payload) MUST_USE;
-/* Adds a record of summed tokens, after all lists. Returns ERR_CORRUPT. */
-err_t run_lists_decode_summed(struct run_lists *all, struct bytes key, struct bytes value) MUST_USE;
-/* Adds the list that the transaction has for a table, if any. Returns ERR_CORRUPT or ERR_IO. */
-err_t run_lists_load(struct run_lists *all, struct kv_txn *txn, uint32_t kv_slot) MUST_USE;
 /* True if the transaction has a record of summed tokens for the list. */
 bool run_list_has_summed(const struct run_list *l, struct kv_txn *txn);
 /* The caller frees the copies. */
@@ -104,6 +120,14 @@ void run_list_replace(struct run_list *l, const struct run *output);
 bool run_list_void(struct run_list *l, uint64_t last, const struct token_set *tokens);
 /* Does that for one run. No run is summed at these tokens any more. */
 void run_list_void_one(struct run_list *l, size_t at, const struct token_set *tokens);
+/* Hides the rows of one run at these tokens. True if it was not void at all of them. */
+bool run_list_hide_one(struct run_list *l, size_t at, const struct token_set *tokens);
+/* Notes that the level's rows at these tokens are to be hidden. */
+void run_list_hide_level(struct run_list *l, const struct token_set *tokens);
+void run_list_add_hidden(struct run_list *l, const struct run *r);
+void run_list_drop_hidden(struct run_list *l, size_t at);
+/* Forgets the lost tokens and the hidden rows. */
+void run_list_close_holes(struct run_list *l);
 /* Notes that so many first runs are summed at these tokens. True if that changed anything. */
 bool run_list_set_summed(struct run_list *l, size_t count, const struct token_set *tokens);
 /* Notes that no run is summed anywhere. True if that changed anything. */

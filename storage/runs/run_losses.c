@@ -1,17 +1,17 @@
 /* See run_losses.h. */
 #include "storage/runs/run_losses.h"
 
-#include "storage/horizon.h"
 #include "storage/store_priv.h"
 
-static bool is_replicated(const struct table *t)
-{
-    return t->base == NULL && !table_is_local(t) &&
-           replication_factor_total(&t->ks->replication) > 1;
-}
+/* A value of the store's state, with a `struct noted_loss` for each table that has not hidden its
+ * rows since writes were lost. */
+static const char lost_writes_key[] = "lost_writes";
+struct noted_loss {
+    struct uuid table_id;
+    uint8_t part; /* enum lost_part */
+};
 
-void store_runs_tell_others(struct store *s, int64_t now_s,
-                            bool (*is_alone)(void *ctx, const struct keyspace *ks), void *ctx)
+void store_runs_tell_others(struct store *s, int64_t now_s, is_only_replica *is_alone, void *ctx)
 {
     if (s->schema == NULL || s->runs.told_s == now_s)
         return;
@@ -21,7 +21,7 @@ void store_runs_tell_others(struct store *s, int64_t now_s,
     for (size_t i = 0; i < s->tables.runs.count; i++) {
         const struct run_list *l = &s->tables.runs.items[i];
         const struct table *t = store_table_of_runs(s, l);
-        if (t == NULL || !is_replicated(t))
+        if (t == NULL || t->base)
             continue;
         if (t->ks != asked)
             answer = is_alone(ctx, asked = t->ks);
@@ -29,61 +29,222 @@ void store_runs_tell_others(struct store *s, int64_t now_s,
     }
     for (size_t i = 0; i < ALONE_WORDS; i++)
         __atomic_store_n(&s->runs.alone[i], alone[i], __ATOMIC_RELAXED);
-    __atomic_store_n(&s->runs.told_s, now_s, __ATOMIC_RELAXED);
+    s->runs.told_s = now_s;
 }
 
-int64_t runs_others_horizon_s(const struct store *s, const struct table *t, uint32_t kv_slot)
+/* --- Hiding ----------------------------------------------------------------------------------- */
+
+static enum remaining_rows rows_of(const struct run *r)
 {
-    int64_t now_s = __atomic_load_n(&s->runs.told_s, __ATOMIC_RELAXED);
-    uint64_t alone = __atomic_load_n(&s->runs.alone[kv_slot / 64], __ATOMIC_RELAXED);
-    if (!is_replicated(t) || (alone >> kv_slot % 64 & 1))
-        return INT64_MIN;
-    return now_s ? horizon_of_anyone(t, now_s) : INT64_MAX - 1;
+    return r->file && __atomic_load_n(&r->file->is_unrepaired, __ATOMIC_RELAXED)
+               ? ROWS_IN_UNREPAIRED_RUN
+               : ROWS_IN_RUN;
 }
 
-/* The caller frees the set. */
-static struct token_set doubted_tokens(const struct store *s, const struct table *t,
-                                       const struct entry_map *m)
+bool runs_hide(const struct store *s, const struct table *t, struct run_list *l,
+               enum lost_part lost, const struct token_set *tokens)
+{
+    uint64_t alone = __atomic_load_n(&s->runs.alone[l->kv_slot / 64], __ATOMIC_RELAXED);
+    bool is_alone = alone >> l->kv_slot % 64 & 1;
+    bool hides = loss_may_uncover(t, lost, ROWS_IN_LEVEL, is_alone);
+    if (hides)
+        run_list_hide_level(l, tokens);
+    for (size_t i = 0; i < l->count; i++)
+        if (loss_may_uncover(t, lost, rows_of(&l->runs[i]), is_alone))
+            hides |= run_list_hide_one(l, i, tokens);
+    return hides;
+}
+
+static uint64_t key_number(struct token t)
+{
+    return (uint64_t)t.value ^ (uint64_t)1 << 63;
+}
+
+void runs_count_loss(struct level_table *record, struct run_list *l, const struct token_set *tokens)
+{
+    token_set_change(TOKENS_OF_EITHER, &l->lost, tokens);
+    map_state_count_loss(&record->blocks, key_number(tokens->spans[0].after),
+                         key_number(tokens->spans[tokens->count - 1].to), record->blocks.lost == 0);
+    record->blocks.damages++;
+}
+
+/* --- The level has lost entries --------------------------------------------------------------- */
+
+/* Writers meet the same damage until one of them stores its hole. What the runs have by then at
+ * hidden tokens was written after the loss. The caller frees the set. */
+static struct token_set new_losses(const struct entry_map *m, const struct run_list *l)
 {
     struct token_set tokens = {0};
     const struct map_loss *losses;
-    size_t count = entry_map_losses(m, &losses);
-    int64_t horizon_s = count ? runs_others_horizon_s(s, t, m->slot) : INT64_MIN;
-    for (size_t i = 0; i < count && horizon_s != INT64_MIN; i++)
-        if (losses[i].first_deletion_s <= horizon_s)
-            token_set_include(&tokens, token_before(level_token(losses[i].from)),
-                              level_token(losses[i].to));
+    for (size_t i = entry_map_losses(m, &losses); i-- > 0;)
+        token_set_include(&tokens, token_before(level_token(losses[i].from)),
+                          level_token(losses[i].to));
+    if (tokens.count)
+        token_set_change(TOKENS_OF_FIRST_ALONE, &tokens, &l->hidden.tokens);
     return tokens;
 }
 
-/* Intact pieces may share the first and the last token with the hole. Reads must fail there too,
- * so the tokens count as lost. */
-static err_t give_up(struct run_lists *runs, const struct level_writer *w,
-                     const struct token_set *tokens, bool *gave_up)
-{
-    struct run_list *l = run_lists_find(runs, w->table->kv_slot);
-    if (l == NULL || !run_list_void(l, UINT64_MAX, tokens))
-        return OK;
-    if (gave_up)
-        *gave_up = true;
-    token_set_change(TOKENS_OF_EITHER, &l->lost, tokens);
-    return run_lists_store(runs, w->view.map.txn, l);
-}
-
 err_t runs_end_writer(const struct store *s, const struct table *t, struct run_lists *runs,
-                      struct level_writer *w, err_t err, bool *gave_up)
+                      struct level_writer *w, err_t err, bool *has_hidden)
 {
     /* Packing may meet more damage. After a damaged page, the writer cannot commit. */
     if (err != OK || kv_has_met_damage(w->view.map.txn) ||
         (err = entry_map_finish(&w->view.map)) != OK)
         return level_writer_end(w, err);
-    struct token_set tokens = doubted_tokens(s, t, &w->view.map);
-    struct run_lists stored = {0};
-    if (tokens.count && runs == NULL)
-        err = run_lists_load(runs = &stored, w->view.map.txn, w->table->kv_slot);
-    if (tokens.count && err == OK)
-        err = give_up(runs, w, &tokens, gave_up);
-    run_lists_free(&stored);
+    struct run_list *l = runs ? run_lists_find(runs, w->table->kv_slot) : NULL;
+    struct token_set tokens = l ? new_losses(&w->view.map, l) : (struct token_set){0};
+    /* Intact pieces may share the first and the last token with the hole. Reads must fail there
+     * too. */
+    if (tokens.count && runs_hide(s, t, l, LOST_OF_LEVEL, &tokens)) {
+        runs_count_loss(w->table, l, &tokens);
+        w->puts++;
+        if (has_hidden)
+            *has_hidden = true;
+        err = run_lists_store(runs, w->view.map.txn, l);
+    }
     token_set_free(&tokens);
     return level_writer_end(w, err);
+}
+
+/* --- The commit log has lost writes ----------------------------------------------------------- */
+
+static err_t get_lost_writes(struct store *s, struct arena *a, struct bytes *out)
+{
+    *out = bytes_str("");
+    err_t err = store_state_get(s, bytes_str(lost_writes_key), a, out);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+err_t store_note_lost_writes(struct store *s, const struct schema *schema, enum lost_part lost,
+                             is_only_replica *is_alone, void *ctx)
+{
+    struct arena a;
+    struct bytes noted;
+    const struct table *t;
+    arena_init(&a, 0);
+    struct buf all = buf_in(&a);
+    for (size_t i = 0; (t = schema_next_table(schema, NULL, &i));)
+        if (!table_is_local(t) && !is_alone(ctx, t->ks))
+            buf_put(&all, &(struct noted_loss){t->id, (uint8_t)lost}, sizeof(struct noted_loss));
+    err_t err = get_lost_writes(s, &a, &noted);
+    buf_put_bytes(&all, noted);
+    if (err == OK)
+        err = store_state_put(s, bytes_str(lost_writes_key), buf_bytes(&all));
+    s->runs.has_judged_losses = false;
+    arena_free(&a);
+    return err;
+}
+
+err_t store_forget_lost_writes(struct store *s)
+{
+    return store_state_put(s, bytes_str(lost_writes_key), bytes_str(""));
+}
+
+/* Sorts the noted tables into those that must hide their rows, by the present schema, and the
+ * others. Both buffers are in one arena. */
+static err_t judge_lost_writes(struct store *s, struct arena *a, struct buf *due, struct buf *rest)
+{
+    struct bytes noted;
+    struct noted_loss x;
+    *due = buf_in(a);
+    *rest = buf_in(a);
+    TRY(get_lost_writes(s, a, &noted));
+    for (size_t at = 0; at + sizeof x <= noted.n; at += sizeof x) {
+        memcpy(&x, noted.p + at, sizeof x);
+        const struct table *t = schema_table_by_id(s->schema, &x.table_id);
+        if (t && loss_may_uncover(t, (enum lost_part)x.part, ROWS_IN_LEVEL, false))
+            buf_put(due, &t, sizeof t);
+        else
+            buf_put(rest, &x, sizeof x);
+    }
+    return OK;
+}
+
+bool store_must_hide(struct store *s)
+{
+    struct arena a;
+    struct buf due, rest;
+    if (!s->rebuilding || s->runs.has_judged_losses || s->schema == NULL)
+        return false;
+    arena_init(&a, 0);
+    s->runs.has_judged_losses = judge_lost_writes(s, &a, &due, &rest) == OK && due.n == 0;
+    arena_free(&a);
+    return !s->runs.has_judged_losses;
+}
+
+/* The writer gives the record the fields that count damage, if it is from an old release. */
+static err_t hide_table(struct store *s, struct catalogue *tables, struct kv_txn *txn,
+                        const struct table *t)
+{
+    struct level_table *record = catalogue_record(tables, t);
+    if (record == NULL)
+        return OK;
+    struct table_merge m = {.rules = {.table = t, .buckets = table_buckets(t)}};
+    struct token_set all = token_set_of(TOKEN_MIN, TOKEN_MAX);
+    struct run_list *l = run_lists_get(&tables->runs, record->kv_slot);
+    run_list_hide_level(l, &all);
+    for (size_t i = 0; i < l->count; i++)
+        (void)run_list_hide_one(l, i, &all);
+    runs_count_loss(record, l, &all);
+    token_set_free(&all);
+    TRY(run_lists_store(&tables->runs, txn, l));
+    return table_merge_end(&m, txn, table_merge_begin(&m, s, txn, record));
+}
+
+static err_t hide_tables(struct store *s, const struct table *const *due, size_t count,
+                         struct bytes rest)
+{
+    struct kv_txn *txn;
+    struct catalogue tables = {0};
+    store_reader_reset(s);
+    TRY(store_write_begin(s, &txn));
+    catalogue_copy(&tables, &s->tables);
+    err_t err = store_state_put_in(txn, bytes_str(lost_writes_key), rest);
+    for (size_t i = 0; err == OK && i < count; i++)
+        err = hide_table(s, &tables, txn, due[i]);
+    catalogue_free(&tables);
+    TRY(kv_write_end(txn, err));
+    return store_tables_load(s);
+}
+
+err_t store_hide_after_lost_writes(struct store *s)
+{
+    struct arena a;
+    struct buf due, rest;
+    if (!store_must_hide(s))
+        return OK;
+    if (store_is_busy(s))
+        return ERR_BUSY;
+    arena_init(&a, 0);
+    err_t err = judge_lost_writes(s, &a, &due, &rest);
+    if (err == OK)
+        err = hide_tables(s, (const void *)due.p, due.n / sizeof(struct table *), buf_bytes(&rest));
+    arena_free(&a);
+    return err;
+}
+
+/* --- For repair ------------------------------------------------------------------------------- */
+
+struct token_set store_hidden_tokens(const struct store *s, const struct table *t)
+{
+    const struct run_list *l = catalogue_runs(&s->tables, t);
+    return l ? token_set_copy(&l->hidden.tokens) : (struct token_set){0};
+}
+
+bool store_has_hidden_rows(const struct store *s, const struct table *t)
+{
+    const struct run_list *l = catalogue_runs(&s->tables, t);
+    return l && l->hidden.tokens.count;
+}
+
+bool store_note_refill_failed(struct store *s, const struct table *t)
+{
+    bool is_new = !store_refill_has_failed(s, t);
+    table_counters_of(&s->counters, t->slot)->refill_has_failed = true;
+    return is_new;
+}
+
+bool store_refill_has_failed(struct store *s, const struct table *t)
+{
+    return table_counters_of(&s->counters, t->slot)->refill_has_failed;
 }

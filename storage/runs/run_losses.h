@@ -1,24 +1,35 @@
-/* What the runs give up when the level loses entries.
+/* What a store hides when a part of the level, of a run or of the commit log is lost.
  *
- * A lost piece may have had a tombstone that covers a row in a run. If the other replicas have
- * purged that tombstone, repair cannot bring it back, and would spread the row instead. So all runs
- * become void at the piece's tokens, in the transaction that makes the hole. Repair then restores
- * what the other replicas have there. run_steps.c does the same for a damaged run. */
+ * loss_may_uncover() decides which of the remaining rows at the lost tokens may be deleted ones.
+ * They are *hidden* in the transaction that records the loss: the tokens become a hole, so reads
+ * fail there, and repair sees only what is written later.
+ *
+ *   a run       becomes void at the tokens, and its file is kept as a *hidden run*
+ *   the level   is copied into a new hidden run and then emptied there (run_hiding.c). Until then
+ *               the table's flushes write runs, and its sweeps and repairs wait
+ *
+ * store_close_holes() deletes the hidden runs, and store_unhide_some() merges them into the level.
+ * Nothing is purged at their tokens meanwhile. */
 #ifndef STORAGE_RUNS_RUN_LOSSES_H
 #define STORAGE_RUNS_RUN_LOSSES_H
 
+#include "cql/schema/losses.h"
 #include "storage/runs/run_list.h"
 #include "storage/store.h"
 
-/* Returns the second up to which another replica may have purged, or INT64_MIN. kv_slot is the
- * table's in the level. */
-int64_t runs_others_horizon_s(const struct store *s, const struct table *t, uint32_t kv_slot);
+/* Hides what the loss may have uncovered at these tokens. l is the table's list in a job's
+ * catalogue. Returns true if that is anything. The caller counts the damage and stores the list. */
+bool runs_hide(const struct store *s, const struct table *t, struct run_list *l,
+               enum lost_part lost, const struct token_set *tokens);
+/* Makes the tokens a hole of the table, which the next repair has to close. */
+void runs_count_loss(struct level_table *record, struct run_list *l,
+                     const struct token_set *tokens);
 
 /* Takes the place of level_writer_end() for a writer of the store's level, on that writer's thread.
  *
- * runs: the job's own lists, which stay equal to the stored ones; NULL if the job stores none.
- * *gave_up, unless NULL, is set to true if a run has given up tokens. */
+ * runs: the job's own lists, which stay equal to the stored ones. *has_hidden, unless NULL, is set
+ * to true if rows of a run were hidden. */
 err_t runs_end_writer(const struct store *s, const struct table *t, struct run_lists *runs,
-                      struct level_writer *w, err_t err, bool *gave_up) MUST_USE;
+                      struct level_writer *w, err_t err, bool *has_hidden) MUST_USE;
 
 #endif

@@ -119,7 +119,7 @@ static err_t purge_span(struct table_merge *m, struct merge_rules rules,
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-static err_t empty_span(struct table_merge *m, uint64_t work_max, struct token_span *span)
+err_t run_steps_empty(struct table_merge *m, uint64_t work_max, struct token_span *span)
 {
     struct merge_rules rules = m->rules;
     uint64_t work = 0;
@@ -153,46 +153,30 @@ static err_t purge_swept(struct run_job *j, struct table_merge *m, uint64_t work
     return OK;
 }
 
-/* If the run's times are lost too, its age has to tell. */
-static int64_t first_deletion_s(const struct run *r)
-{
-    int64_t first_s = r->file->times.first_deletion_s;
-    return first_s == INT64_MIN ? r->made_s : first_s;
-}
-
-/* The lost tokens become a hole of the table, which repair closes. If they may have had tombstones
- * that the other replicas have purged, repair would spread the rows that these covered. Then the
- * level and all runs give these tokens up, too: such a row may have arrived after its tombstone. */
-static err_t pass_damage(struct run_job *j, struct table_merge *m, uint64_t work_max,
-                         struct token to)
+/* The lost tokens become a hole of the table, which repair closes. What the other files have there
+ * may have been deleted by the lost part, even in a later run: a row can arrive after its
+ * tombstone. */
+static void pass_damage(struct run_job *j, struct table_merge *m, struct token to)
 {
     struct run_list *l = j->slices.list;
     struct run_damage d = run_slices_find_damage(&j->slices, &j->place, to);
-    struct token_span passed = d.lost;
-    bool empties = false;
-    for (size_t i = 0; i < l->count; i++)
-        empties |=
-            d.ends[i].value != d.lost.after.value &&
-            first_deletion_s(&l->runs[i]) <= runs_others_horizon_s(j->store, j->table, l->kv_slot);
-    if (empties)
-        TRY(empty_span(m, work_max, &passed));
     for (size_t i = 0; i < l->count; i++) {
-        bool reaches_end = empties || d.ends[i].value > passed.to.value;
-        struct token_set lost = token_set_of(passed.after, reaches_end ? passed.to : d.ends[i]);
-        run_list_void_one(l, i, &lost);
-        token_set_free(&lost);
+        struct token_set own = token_set_of(d.lost.after, d.ends[i]);
+        run_list_void_one(l, i, &own);
+        token_set_free(&own);
     }
-    token_set_include(&l->lost, d.lost.after, d.lost.to);
-    map_state_count_loss(&m->w.table->blocks, (uint64_t)d.lost.after.value ^ (uint64_t)1 << 63,
-                         (uint64_t)d.lost.to.value ^ (uint64_t)1 << 63, 1);
-    m->w.table->blocks.damages++;
-    j->corrupt_values += passed.to.value == d.lost.to.value;
-    return OK;
+    struct token_set lost = token_set_of(d.lost.after, d.lost.to);
+    m->w.table->blocks.lost += m->w.table->blocks.lost > 0; /* the first one is counted below */
+    (void)runs_hide(j->store, j->table, l, LOST_OF_RUN, &lost);
+    runs_count_loss(m->w.table, l, &lost);
+    token_set_free(&lost);
+    j->place.in_token = false; /* the part of a partition that was swept may be hidden now */
+    j->corrupt_values++;
 }
 
 /* Reads the next slice, unless the sweep is at the end of its tokens or meets damage. Damage gets a
  * transaction of its own. */
-static err_t read_slice(struct run_job *j, struct table_merge *m, uint64_t work, uint64_t work_max)
+static err_t read_slice(struct run_job *j, struct table_merge *m, uint64_t work)
 {
     struct token_span span;
     if (!token_set_next(&j->sweep->tokens, j->place.done, &span)) {
@@ -202,9 +186,9 @@ static err_t read_slice(struct run_job *j, struct table_merge *m, uint64_t work,
     }
     j->place.done = span.after;
     err_t err = run_slices_next(&j->slices, &j->place, span.to);
-    if (err != ERR_CORRUPT)
-        return err;
-    return work ? OK : pass_damage(j, m, work_max, span.to);
+    if (err == ERR_CORRUPT && work == 0)
+        pass_damage(j, m, span.to);
+    return err == ERR_CORRUPT ? OK : err;
 }
 
 /* *swept: all tokens up to this one are in the level. */
@@ -221,7 +205,7 @@ static err_t sweep_slices(struct run_job *j, struct table_merge *m, uint64_t wor
     do {
         pages = kv_write_pages(m->w.view.map.txn);
         if (j->slices.memtable == NULL)
-            TRY(read_slice(j, m, work, work_max));
+            TRY(read_slice(j, m, work));
         if (j->slices.memtable == NULL)
             return OK;
         entry_map_keep_together(&m->w.view.map, gap, GAP_TIMES * (gap + 1));
@@ -248,7 +232,7 @@ static err_t void_swept(struct run_job *j, struct kv_txn *txn, struct token swep
     return run_lists_store(&j->tables.runs, txn, j->slices.list);
 }
 
-/* The step has made a hole, and may have merged rows into it that the runs had to give up. So its
+/* The step has made a hole, and may have merged rows into it that the runs had to hide. So its
  * transaction is dropped, and only the loss is stored. The next job begins where this one did.
  * before: the table's record as it is committed. */
 static err_t keep_only_loss(struct run_job *j, struct kv_txn *txn, struct level_table before)
@@ -292,7 +276,7 @@ static err_t sweep(struct run_job *j, uint64_t work_max)
     if (err == OK)
         j->changed_blocks += entry_map_changed_blocks(&m.w.view.map);
     err = table_merge_end(&m, txn, err);
-    if (err == OK && m.runs_gave_up)
+    if (err == OK && m.has_hidden)
         return keep_only_loss(j, txn, before);
     TRY(kv_write_end(txn, err == OK ? void_swept(j, txn, swept) : err));
     j->written_bytes += kv_written_bytes(j->store->env) - written;
@@ -317,6 +301,7 @@ err_t run_job_step(struct run_job *j, int64_t budget_us, bool *done, struct fail
     err_t err = j->kind == RUN_COMPACT ? compact(j, work_max)
                 : j->kind == RUN_SWEEP ? sweep(j, work_max)
                 : j->kind == RUN_SUM   ? run_sums_step(j, work_max)
+                : j->kind == RUN_HIDE  ? run_hiding_step(j, WORK_TIMES * work_max)
                                        : replace(j);
     reserve_take_back(reserve);
     *done = err == OK && j->slices.memtable == NULL && j->sums.lacking == 0;
@@ -326,9 +311,10 @@ err_t run_job_step(struct run_job *j, int64_t budget_us, bool *done, struct fail
     bool is_of_draft = j->kind == RUN_COMPACT;
     return fail_set(fail, is_of_draft && err == ERR_IO ? ERR_UNAVAILABLE : err,
                     "%s the runs of %.*s.%.*s in shard %u: %s: %s",
-                    j->kind == RUN_SWEEP ? "sweeping"
-                    : j->kind == RUN_SUM ? "summing"
-                                         : "compacting",
+                    j->kind == RUN_SWEEP  ? "sweeping"
+                    : j->kind == RUN_SUM  ? "summing"
+                    : j->kind == RUN_HIDE ? "hiding rows in"
+                                          : "compacting",
                     BYTES_FMT(j->table->keyspace), BYTES_FMT(j->table->name), s->options.shard,
                     err_name(err), is_of_draft ? err_text(err) : kv_error_text(s->env));
 }

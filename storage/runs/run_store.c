@@ -90,6 +90,7 @@ void store_runs_close(struct store *s)
     files_close(&s->runs.listed);
     files_close(&s->runs.retired);
     buf_free(&s->runs.paused_ids);
+    run_place_free(&s->runs.unhiding.place);
     free(s->runs.pins);
     free(s->runs.directory);
 }
@@ -100,6 +101,13 @@ void store_runs_retire(struct store *s, struct run_file *f)
         run_file_free(f, NULL);
     else
         files_add(&s->runs.retired, f);
+}
+
+void store_runs_note_flushed(struct store *s, const struct run *r)
+{
+    struct run_file *f = find_listed(s, r->first, r->last);
+    if (f)
+        __atomic_store_n(&f->is_unrepaired, true, __ATOMIC_RELAXED);
 }
 
 static void take_run(struct store *s, struct run *r)
@@ -128,6 +136,8 @@ void store_runs_look(struct store *s)
         lists->items[i].slot = UINT32_MAX;
         for (size_t k = 0; k < lists->items[i].count; k++)
             take_run(s, &lists->items[i].runs[k]);
+        for (size_t k = 0; k < lists->items[i].hidden.count; k++)
+            take_run(s, &lists->items[i].hidden.runs[k]);
     }
     for (uint32_t slot = 0; lists->count && slot < s->tables.cap; slot++) {
         const struct level_table *t = s->tables.by_slot[slot];

@@ -9,6 +9,7 @@
 #ifndef STORAGE_RUNS_RUNS_H
 #define STORAGE_RUNS_RUNS_H
 
+#include "cql/schema/losses.h"
 #include "storage/store.h"
 #include "storage/token_map.h"
 
@@ -75,12 +76,36 @@ void store_runs_unpin(struct store *s, const struct uuid *session);
 /* Says which session reads, or with NULL, that none does. No pin may change meanwhile. */
 void store_runs_read_for(struct store *s, const struct uuid *session);
 
-/* Tells the time, and whether the rows in runs have other replicas. It matters only if the level is
- * damaged (run_losses.h), and is to be called about once a second while there are runs. is_alone
- * returns true if this node is the only replica of some of a keyspace's tokens. The runs of such a
- * keyspace give up no tokens. */
-void store_runs_tell_others(struct store *s, int64_t now_s,
-                            bool (*is_alone)(void *ctx, const struct keyspace *ks), void *ctx);
+/* --- Hidden rows: see run_losses.h --- */
+
+/* True if this node is the only replica of some of the keyspace's tokens. */
+typedef bool is_only_replica(void *ctx, const struct keyspace *ks);
+/* Tells whether the rows in runs have other replicas. It matters only if a file is damaged, and is
+ * to be called about once a second while there are runs. */
+void store_runs_tell_others(struct store *s, int64_t now_s, is_only_replica *is_alone, void *ctx);
+
+/* Notes durably that a rebuilding shard has lost writes at unknown tokens. The note lasts until
+ * store_rebuilt(), because the node may yet learn that a table was altered while it was down. */
+err_t store_note_lost_writes(struct store *s, const struct schema *schema, enum lost_part lost,
+                             is_only_replica *is_alone, void *ctx) MUST_USE;
+/* True if that note and the present schema ask for rows to be hidden. No repair may read the store
+ * then. It costs nothing unless the schema has changed. */
+bool store_must_hide(struct store *s);
+/* Hides them, if there are any. The replayed writes must be flushed, since those in the memtable
+ * stay. ERR_BUSY: a job has its turn. */
+err_t store_hide_after_lost_writes(struct store *s) MUST_USE;
+
+/* True if store_close_holes() would delete hidden rows. */
+bool store_has_hidden_rows(const struct store *s, const struct table *t);
+/* Returns where these may be. The caller frees the set. */
+struct token_set store_hidden_tokens(const struct store *s, const struct table *t);
+/* Notes that a repair could not refill them, because another replica is damaged there too. That is
+ * kept until a restart, or until the holes are closed. Returns false if it was known. */
+bool store_note_refill_failed(struct store *s, const struct table *t);
+bool store_refill_has_failed(struct store *s, const struct table *t);
+/* Merges about a thousand hidden rows into the level. *more is false if there was nothing left; the
+ * holes are then to be closed. ERR_BUSY: a job has its turn. */
+err_t store_unhide_some(struct store *s, const struct table *t, bool *more) MUST_USE;
 
 /* --- Jobs: begin, steps, end --- */
 

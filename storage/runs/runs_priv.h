@@ -39,9 +39,35 @@ struct run_compaction {
     struct token reported;
     struct run_writer writer;
     struct run_place place;
+    /* Of the table, when it began. More damage hides rows of its inputs, and cancels it. */
+    uint32_t damages;
     /* True once the new file is durable, and only has to be listed. */
     bool is_written;
     bool is_cancelled;
+};
+
+/* Takes the hidden rows of a table out of the level (run_hiding.c). It is changed by its job. */
+struct run_hiding {
+    struct uuid table_id;
+    uint64_t incarnation;
+    /* What is copied, and the table's record when that began. */
+    struct token_set tokens;
+    struct level_table level;
+    uint64_t partitions;
+    struct run_writer writer;
+    /* Empty at first. */
+    struct buf next_key;
+    /* The last partition whose header was copied. */
+    struct level_prefix named;
+    /* True once the copy is listed, or the level is emptied. */
+    bool is_over;
+};
+
+/* How far a hidden run is merged into the level. `damages` is the table's count at the begin. */
+struct run_unhiding {
+    uint64_t first, last;
+    uint32_t damages;
+    struct run_place place;
 };
 
 struct run_files {
@@ -66,10 +92,12 @@ struct store_runs {
     struct run_file *missed;
     /* The wall second of the last look for work. */
     int64_t wall_s;
-    /* What store_runs_tell_others() last said, for jobs to read atomically: its second, or 0, and a
-     * bit for each table whose rows may have no other replica, by its kv slot. */
+    /* What store_runs_tell_others() last said: its second, and for jobs to read atomically, a bit
+     * for each table whose rows may have no other replica, by its kv slot. */
     int64_t told_s;
     uint64_t alone[ALONE_WORDS];
+    /* True if store_must_hide() was false with the present schema. */
+    bool has_judged_losses;
     /* True if the last flush found no room for a run. */
     bool lacks_room;
     /* Rows that reads have passed because a deletion in another source covers them. */
@@ -78,6 +106,8 @@ struct store_runs {
     struct sweep **sweeps;
     size_t sweeps_count;
     struct run_compaction *compaction;
+    struct run_hiding *hiding;
+    struct run_unhiding unhiding;
     struct run_job *job;
     /* The compaction and the sweeps take turns. */
     size_t turn;
@@ -135,6 +165,8 @@ void store_runs_look(struct store *s);
 void store_runs_find_strays(struct store *s);
 /* Takes a file that is to be removed, unless it is listed. */
 void store_runs_retire(struct store *s, struct run_file *f);
+/* To be called when a flush has listed the run. */
+void store_runs_note_flushed(struct store *s, const struct run *r);
 /* The upkeep of readers, about once a second. */
 void store_runs_tell_time(struct store *s, struct now now);
 /* Returns the list of the table, or NULL. */
@@ -241,7 +273,7 @@ enum { REWRITING_GAP_MAX = 12 };
  * ten more pages, and a block on its own takes about four pages. */
 enum { SEQUENTIAL_GAP_MAX = 40 };
 
-enum run_job_kind { RUN_REMOVE, RUN_COMPACT, RUN_REPLACE, RUN_SWEEP, RUN_SUM };
+enum run_job_kind { RUN_REMOVE, RUN_COMPACT, RUN_REPLACE, RUN_SWEEP, RUN_SUM, RUN_HIDE };
 struct run_job {
     struct store *store;
     enum run_job_kind kind;
@@ -256,7 +288,7 @@ struct run_job {
     /* COMPACT has a copy of the table's list, and works on the store's compaction. A SWEEP that
      * purges has one too, because readers use that list until the job ends. */
     struct run_list list;
-    /* REPLACE, SWEEP and SUM have a copy of the catalogue. */
+    /* REPLACE, SWEEP, SUM and HIDE have a copy of the catalogue. */
     struct catalogue tables;
     /* SWEEP and SUM. They change a copy of the sweep's place. */
     struct sweep *sweep;
@@ -282,5 +314,18 @@ void store_runs_note_covered(struct store *s, const struct table *t, struct toke
                              struct token to, uint64_t rows);
 /* Frees the sweeps and the compaction. */
 void store_run_jobs_close(struct store *s);
+/* Deletes all that the level has in a span, as far as the work allows. span->to is set to the last
+ * token that is done. */
+err_t run_steps_empty(struct table_merge *m, uint64_t work_max, struct token_span *span) MUST_USE;
+
+/* --- run_losses.c, run_hiding.c --- */
+
+/* Removes the note of store_note_lost_writes(). */
+err_t store_forget_lost_writes(struct store *s) MUST_USE;
+/* Sets store_runs.hiding for a table whose list is hiding. False if the disk lacks the room. */
+bool runs_begin_hiding(struct store *s, const struct table *t, const struct run_list *l);
+/* Frees it, if there is one. Its file is removed unless it is listed. */
+void runs_end_hiding(struct store *s);
+err_t run_hiding_step(struct run_job *j, uint64_t work_max) MUST_USE;
 
 #endif

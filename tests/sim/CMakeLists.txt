@@ -44,7 +44,8 @@ file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})
 # For check_corrections.c, and the bugs of the level merged with its runs.
 list(APPEND wraps store_tree_sums leaf_stretch_at leaf_walk_next run_sums_step runs_least_us
-    runs_show store_tree_entries run_list_replace runs_others_horizon_s run_reader_begin)
+    runs_show store_tree_entries run_list_replace loss_may_uncover run_reader_begin
+    level_table_decode)
 # For sim_stretches.c.
 list(APPEND wraps stretch_memory_note_write stretches_compare)
 # For sim_stream.c, sim_situations.c and deletion_expiry.c.

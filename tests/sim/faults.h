@@ -72,6 +72,8 @@ sim_strike strike_damage;
 void sim_lose_file(struct sim_node *n, struct store **stores);
 /* Takes the data files of all shards from a node that is down. Its commit log stays. */
 void sim_remove_data_files(struct sim_node *n);
+/* To be called when a history has damaged a file of a node that is down. */
+void sim_note_damage(struct sim_node *n);
 /* True if a node has lost a file, or has a damaged one, and has not got back what was in it. */
 bool sim_is_wrecked(const struct sim *s);
 

@@ -225,6 +225,12 @@ static bool damage_log(struct sim_node *n)
     return true;
 }
 
+void sim_note_damage(struct sim_node *n)
+{
+    n->is_damaged = true;
+    wreck(n, 0);
+}
+
 int64_t strike_damage(struct sim *s)
 {
     struct sim_node *n = sim_draw_node(s);

@@ -89,12 +89,15 @@ void __wrap_run_list_replace(struct run_list *l, const struct run *output)
     __real_run_list_replace(l, output);
 }
 
-/* Planted: the level keeps the rows that the tombstones of a lost run have covered. */
-WRAPS(runs_others_horizon_s);
-int64_t __wrap_runs_others_horizon_s(const struct store *s, const struct table *t, uint32_t kv_slot)
+/* Planted: the rows stay that the tombstones of a lost part have covered. */
+WRAPS(loss_may_uncover);
+bool __wrap_loss_may_uncover(const struct table *t, enum lost_part lost, enum remaining_rows rows,
+                             bool is_alone)
 {
-    return plant_is(PLANT_LOST_RUN_UNCOVERS) ? INT64_MIN
-                                             : __real_runs_others_horizon_s(s, t, kv_slot);
+    static const enum plant plants[LOST_PARTS] = {[LOST_OF_LEVEL] = PLANT_LOST_PIECE_UNCOVERS,
+                                                  [LOST_OF_RUN] = PLANT_LOST_RUN_UNCOVERS,
+                                                  [LOST_OF_LOG] = PLANT_LOST_LOG_UNCOVERS};
+    return !plant_is(plants[lost]) && __real_loss_may_uncover(t, lost, rows, is_alone);
 }
 
 /* Planted: a sweep also makes the runs void that were written after it began. */

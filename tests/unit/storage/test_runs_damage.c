@@ -3,7 +3,6 @@
 #include "tests/unit/storage/runs_fixture.h"
 
 #include "storage/jobs/scrub.h"
-#include "storage/runs/run_losses.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -130,7 +129,7 @@ static void test_a_compaction_meets_damage(void **state)
     bench_free(b);
 }
 
-/* --- The level loses a tombstone -------------------------------------------------------------- */
+/* --- A file loses a tombstone ----------------------------------------------------------------- */
 
 static bool says(void *answer, const struct keyspace *ks)
 {
@@ -161,42 +160,184 @@ static void replicate(struct bench *b)
     node_table(&b->node, "t", "gc_grace_seconds", "100");
 }
 
-/* The lost run had tombstones. If the other replicas may have purged them, this one must not keep
- * the rows that they covered, in the level or in any other run. */
+/* Closes the holes as a repair does that brings nothing, or as an operator does. */
+static void close_holes(struct bench *b, bool unhides)
+{
+    for (bool more = unhides; more;)
+        check_ok(store_unhide_some(b->node.store, table_of(b), &more), NULL, "unhide");
+    check_ok(store_close_holes(b->node.store, table_of(b)), NULL, "close");
+}
+
+static err_t list_entries(struct bench *b, size_t *count)
+{
+    struct tree_position pos = {0};
+    struct buf out = {0};
+    struct tree_entry e;
+    err_t err = store_tree_entries(b->node.store, table_of(b), TOKEN_MIN, TOKEN_MAX, INT64_MIN,
+                                   ALL_ENTRIES, 7, SIZE_MAX / 2, &pos, &out, &(bool){0});
+    struct tree_entry_iter it = {.cur = cur_of(buf_bytes(&out))};
+    for (*count = 0; tree_entry_next(&it, &e);)
+        ++*count;
+    tree_position_free(&pos);
+    buf_free(&out);
+    return err;
+}
+
+/* Runs one job of the smallest size. False if there is none. */
+static bool run_small_job(struct bench *b)
+{
+    struct fail f = {.arena = &b->node.arena};
+    struct run_job *j = store_run_job_begin(b->node.store, b->node.now, true, &(bool){0});
+    for (bool done = j == NULL; !done;)
+        check_ok(run_job_step(j, 0, &done, &f), &f, "job");
+    if (j)
+        store_run_job_end(b->node.store, j, OK, b->node.now);
+    return j != NULL;
+}
+
+/* The level and the first run have rows that the second run deletes, and the third has newer ones.
+ * The second run is lost. */
+static struct bench *lose_run(struct token *nameless)
+{
+    struct bench *b = bench_new(RUNS_ALWAYS);
+    replicate(b);
+    put_run(b, 0, KEYS, 1);
+    for (uint8_t i = 0; i < 200; i++) /* more than one step removes */
+        put_simple(&b->node, table_of(b), bytes_str(b->keys[9]), bytes_of((uint8_t[]){'x', i}, 2),
+                   1, bytes_str("v"));
+    *nameless = add_nameless_partition(b);
+    put_run(b, 0, 100, 2);
+    delete_rows(b, 0, 200, 3);
+    node_flush(&b->node);
+    put_run(b, 250, KEYS, 4);
+    node_close(&b->node);
+    assert_int_equal(unlink(run_path(b, "3-3.mdb")), 0);
+    node_open(&b->node);
+    return b;
+}
+
+/* After any number of jobs, the node takes a write and restarts. Repair never sees an old row, the
+ * write stays, and the operator can get all old rows back. */
 static void test_lost_tombstones(void **state)
 {
     (void)state;
-    for (int may_be_purged = 0; may_be_purged < 2; may_be_purged++) {
+    for (size_t jobs = 1, is_last = false, unhides = false; !is_last; jobs += unhides ^= 1) {
+        struct token nameless;
+        struct bench *b = lose_run(&nameless);
+        size_t listed;
+        for (size_t i = 0; i < jobs; i++) {
+            is_last = !run_small_job(b);
+            assert_true(list_entries(b, &listed) == ERR_CORRUPT || listed == 0);
+        }
+        put_run(b, 20, 30, 5);
+        restart(b);
+        assert_rows(b, 0, KEYS, UNREADABLE);
+        run_all_jobs(b);
+        assert_int_equal(list_entries(b, &listed), OK);
+        assert_int_equal(listed, 10);
+        close_holes(b, unhides);
+        assert_false(has_token(b, nameless));
+        assert_rows(b, 0, 20, unhides ? 2 : NO_ROW);
+        assert_rows(b, 20, 30, 5);
+        assert_rows(b, 100, 250, unhides ? 1 : NO_ROW);
+        assert_rows(b, 250, KEYS, unhides ? 4 : NO_ROW);
+        node_sweep(&b->node);
+        run_all_jobs(b);
+        assert_int_equal(run_files(b), 0);
+        bench_free(b);
+    }
+}
+
+/* The operator may decide before the rows have left the level. */
+static void test_unhiding_at_any_step(void **state)
+{
+    (void)state;
+    for (size_t jobs = 1, is_last = false; !is_last; jobs++) {
+        struct bench *b = lose_run(&(struct token){0});
+        for (size_t i = 0; i < jobs; i++)
+            is_last = !run_small_job(b);
+        close_holes(b, true);
+        run_all_jobs(b);
+        assert_rows(b, 0, 100, 2);
+        assert_rows(b, 100, 250, 1);
+        assert_rows(b, 250, KEYS, 4);
+        bench_free(b);
+    }
+}
+
+static void test_tombstones_outlast_hidden_rows(void **state)
+{
+    (void)state;
+    struct bench *b = lose_run(&(struct token){0});
+    run_all_jobs(b);
+    delete_rows(b, 250, KEYS, 5);
+    node_flush(&b->node);
+    node_sweep(&b->node);
+    struct horizons *repaired = horizons_new();
+    pass_s(b, 100 * 3600);
+    horizons_repaired(repaired, &table_of(b)->id, TOKEN_MIN, TOKEN_MAX, wall_s(b->node.now.wall));
+    store_set_horizons(b->node.store, repaired);
+    node_flush(&b->node);
+    node_purge(&b->node);
+    close_holes(b, true);
+    assert_rows(b, 250, KEYS, NO_ROW);
+    bench_free(b);
+    horizons_free(repaired);
+}
+
+/* The damage is found only after a write was flushed. That stays unless a repair has seen it. */
+static void test_rows_that_arrived_after_the_last_repair(void **state)
+{
+    (void)state;
+    for (int is_repaired = 0; is_repaired < 2; is_repaired++) {
         struct bench *b = bench_new(RUNS_ALWAYS);
-        struct fail f = {.arena = &b->node.arena};
-        bool waits;
         replicate(b);
         put_run(b, 0, KEYS, 1);
-        for (uint8_t i = 0; i < 200; i++) /* more than one step removes */
-            put_simple(&b->node, table_of(b), bytes_str(b->keys[9]),
-                       bytes_of((uint8_t[]){'x', i}, 2), 1, bytes_str("v"));
-        struct token nameless = add_nameless_partition(b);
-        put_run(b, 0, 100, 2);
-        delete_rows(b, 0, 200, 3);
-        node_flush(&b->node);
-        put_run(b, 250, KEYS, 4);
-        node_close(&b->node);
-        assert_int_equal(unlink(run_path(b, "3-3.mdb")), 0);
-        node_open(&b->node);
-        pass_s(b, may_be_purged ? 24 * 3600 : 0);
-        store_runs_tell_others(b->node.store, wall_s(b->node.now.wall), says, &(bool){false});
-        for (struct run_job *j;
-             (j = store_run_job_begin(b->node.store, b->node.now, true, &waits));) {
-            for (bool done = false; !done;)
-                check_ok(run_job_step(j, 0, &done, &f), &f, "job");
-            store_run_job_end(b->node.store, j, OK, b->node.now);
-            assert_rows(b, 0, KEYS, UNREADABLE);
+        put_run(b, 0, KEYS, 2);
+        restart(b);
+        put_run(b, 0, KEYS, 3);
+        if (is_repaired)
+            assert_true(store_sums_ask(b->node.store, table_of(b), NULL, NULL, false));
+        run_all_jobs(b);
+        flip(run_path(b, "1-1.mdb"), size_of(run_path(b, "1-1.mdb")) / 2, PAGE_BYTES);
+        pass_s(b, 60);
+        node_sweep(&b->node);
+        close_holes(b, false);
+        size_t gone = 0;
+        for (size_t key = 0; key < KEYS; key++) {
+            assert_true(row_at(b, key) == 3 || row_at(b, key) == NO_ROW);
+            gone += row_at(b, key) == NO_ROW;
         }
-        check_ok(store_close_holes(b->node.store, table_of(b)), NULL, "close");
-        assert_int_equal(has_token(b, nameless), !may_be_purged);
-        assert_rows(b, 0, 100, may_be_purged ? NO_ROW : 2);
-        assert_rows(b, 100, 250, may_be_purged ? NO_ROW : 1);
-        assert_rows(b, 250, KEYS, may_be_purged ? NO_ROW : 4);
+        assert_in_range(gone, is_repaired, is_repaired ? KEYS / 4 : 0);
+        bench_free(b);
+    }
+}
+
+/* A crash between the note and the hiding loses neither. */
+static void test_lost_writes_hide_replayed_rows(void **state)
+{
+    (void)state;
+    for (int unhides = 0; unhides < 2; unhides++) {
+        struct bench *b = bench_new(RUNS_ALWAYS);
+        replicate(b);
+        put_run(b, 0, 100, 1);
+        put_rows(b, 100, 200, 1);
+        check_ok(store_begin_rebuild(b->node.store, 1), NULL, "rebuild");
+        check_ok(store_note_lost_writes(b->node.store, b->node.schema, LOST_OF_RUN, says,
+                                        &(bool){false}),
+                 NULL, "note");
+        restart(b);
+        assert_true(store_must_hide(b->node.store));
+        node_flush(&b->node);
+        check_ok(store_hide_after_lost_writes(b->node.store), NULL, "hide");
+        assert_false(store_must_hide(b->node.store));
+        assert_int_equal(store_close_holes(b->node.store, table_of(b)), ERR_BUSY);
+        put_run(b, 200, KEYS, 2);
+        run_all_jobs(b);
+        close_holes(b, unhides);
+        check_ok(store_rebuilt(b->node.store, NULL, 0), NULL, "rebuilt");
+        assert_rows(b, 0, 200, unhides ? 1 : NO_ROW);
+        assert_rows(b, 200, KEYS, 2);
         bench_free(b);
     }
 }
@@ -204,8 +345,8 @@ static void test_lost_tombstones(void **state)
 enum { DELETED = 100 };
 
 /* The level has the tombstones of the first keys, and a run has rows that they cover. A piece of
- * the level's first block is damaged, and so many seconds have passed. */
-static struct bench *lose_tombstones(int64_t age_s, bool is_alone)
+ * the level's first block is damaged. */
+static struct bench *lose_tombstones(bool is_alone)
 {
     struct bench *b = bench_new(RUNS_ALWAYS);
     replicate(b);
@@ -218,7 +359,7 @@ static struct bench *lose_tombstones(int64_t age_s, bool is_alone)
     assert_rows(b, 0, DELETED, NO_ROW);
     assert_true(node_flip_byte(
         &b->node, catalogue_record(&b->node.store->tables, table_of(b))->kv_slot, 400));
-    pass_s(b, age_s);
+    pass_s(b, 1);
     store_runs_tell_others(b->node.store, wall_s(b->node.now.wall), says, &is_alone);
     return b;
 }
@@ -228,7 +369,7 @@ static size_t count_returned(struct bench *b)
 {
     size_t count = 0;
     assert_true(store_has_holes(b->node.store, table_of(b)));
-    check_ok(store_close_holes(b->node.store, table_of(b)), NULL, "close");
+    close_holes(b, false);
     for (size_t key = 0; key < DELETED; key++) {
         assert_true(row_at(b, key) != UNREADABLE);
         count += row_at(b, key) != NO_ROW;
@@ -255,23 +396,20 @@ static void test_the_level_loses_purged_tombstones(void **state)
 {
     (void)state;
     for (enum finder finder = 0; finder < FINDERS; finder++) {
-        struct bench *b = lose_tombstones(100 * GRACE_S, false);
+        struct bench *b = lose_tombstones(false);
         find_damage(b, finder);
         assert_int_equal(count_returned(b), 0);
         bench_free(b);
     }
 }
 
-/* Repair brings young tombstones back, and nothing replaces the rows of an only replica. */
-static void test_runs_keep_their_rows_otherwise(void **state)
+static void test_an_only_replica_hides_nothing(void **state)
 {
     (void)state;
-    for (int is_alone = 0; is_alone < 2; is_alone++) {
-        struct bench *b = lose_tombstones(is_alone ? 100 * GRACE_S : 1, is_alone);
-        find_damage(b, BY_SWEEP);
-        assert_true(count_returned(b) > 0);
-        bench_free(b);
-    }
+    struct bench *b = lose_tombstones(true);
+    find_damage(b, BY_SWEEP);
+    assert_true(count_returned(b) > 0);
+    bench_free(b);
 }
 
 static bool is_other(void *ctx, const struct keyspace *ks)
@@ -283,7 +421,7 @@ static bool is_other(void *ctx, const struct keyspace *ks)
 static void test_an_only_replica_of_another_keyspace(void **state)
 {
     (void)state;
-    struct bench *b = lose_tombstones(100 * GRACE_S, false);
+    struct bench *b = lose_tombstones(false);
     add_replicated_keyspace(b, b->node.schema, "other");
     b->node.schema->next_slot = table_of(b)->slot + (1 << 16); /* as after many drops */
     const struct table *other = node_table_in(&b->node, "other", "t", NULL, NULL);
@@ -295,32 +433,19 @@ static void test_an_only_replica_of_another_keyspace(void **state)
     assert_int_equal(store_run_stats(b->node.store, other).count, 1);
     pass_s(b, 1);
     store_runs_tell_others(b->node.store, wall_s(b->node.now.wall), is_other, NULL);
-    uint32_t kv_slot = catalogue_record(&b->node.store->tables, other)->kv_slot;
-    assert_true(runs_others_horizon_s(b->node.store, other, kv_slot) == INT64_MIN);
     find_damage(b, BY_SWEEP);
     assert_int_equal(count_returned(b), 0);
     bench_free(b);
-}
-
-static err_t list_entries(struct bench *b)
-{
-    struct tree_position pos = {0};
-    struct buf out = {0};
-    err_t err = store_tree_entries(b->node.store, table_of(b), TOKEN_MIN, TOKEN_MAX, INT64_MIN,
-                                   ALL_ENTRIES, 7, SIZE_MAX / 2, &pos, &out, &(bool){0});
-    tree_position_free(&pos);
-    buf_free(&out);
-    return err;
 }
 
 /* It would offer the rows of the run to the other replicas. */
 static void test_repair_waits_until_the_hole_is_made(void **state)
 {
     (void)state;
-    struct bench *b = lose_tombstones(100 * GRACE_S, false);
-    assert_int_equal(list_entries(b), ERR_CORRUPT);
+    struct bench *b = lose_tombstones(false);
+    assert_int_equal(list_entries(b, &(size_t){0}), ERR_CORRUPT);
     node_purge(&b->node);
-    assert_int_equal(list_entries(b), OK);
+    assert_int_equal(list_entries(b, &(size_t){0}), OK);
     bench_free(b);
 }
 
@@ -411,8 +536,12 @@ int main(void)
         cmocka_unit_test(test_missing_short_and_foreign_files),
         cmocka_unit_test(test_a_compaction_meets_damage),
         cmocka_unit_test(test_lost_tombstones),
+        cmocka_unit_test(test_unhiding_at_any_step),
+        cmocka_unit_test(test_tombstones_outlast_hidden_rows),
+        cmocka_unit_test(test_rows_that_arrived_after_the_last_repair),
+        cmocka_unit_test(test_lost_writes_hide_replayed_rows),
         cmocka_unit_test(test_the_level_loses_purged_tombstones),
-        cmocka_unit_test(test_runs_keep_their_rows_otherwise),
+        cmocka_unit_test(test_an_only_replica_hides_nothing),
         cmocka_unit_test(test_an_only_replica_of_another_keyspace),
         cmocka_unit_test(test_repair_waits_until_the_hole_is_made),
         cmocka_unit_test(test_the_scrub_finds_damaged_runs),
