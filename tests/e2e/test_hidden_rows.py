@@ -1,0 +1,135 @@
+"""A replica that loses a part of its files hides the rows that the part may have deleted, until
+undamaged replicas have refilled them or the operator decides."""
+
+import pytest
+
+import cqlwire
+from clusters import eventually
+from test_erasure import wait_until_purgeable
+from test_lost_files import UNCOMPRESSED, flip, segments
+from test_nodetool import nodetool
+from test_runs import KEYS, Table
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
+SETTINGS = ('shards=1', 'sorted_runs_from_size=0MiB', 'auto_repair.enabled=false',
+            'hinted_handoff_enabled=false', 'disk_reserve=0MiB', 'commitlog_segment_size=1MiB',
+            UNCOMPRESSED)
+RESTORED, STUCK = 'were restored from other replicas', 'another replica is damaged in the same'
+
+
+def filled(make_cluster, nodes, options=''):
+    cluster = make_cluster({'dc1': nodes}, *SETTINGS)
+    wire = cluster.wire(cluster.nodes[0])
+    table = Table(wire, nodes, options)
+    cluster.agree()
+    table.put(wire, range(KEYS // 2), 'ALL')
+    flush(cluster.nodes)
+    return cluster, table
+
+
+def flush(nodes):
+    for node in nodes:
+        nodetool(node, 'flush')
+
+
+def runs_of(cluster, node):
+    return list(cluster.directory.glob(f'{node}/data/shards/*/runs/*.mdb'))
+
+
+def await_line(cluster, node, text):
+    eventually(lambda: text in cluster.log_text(node), 120, text)
+
+
+def check_each_replica(cluster, table):
+    for node in cluster.nodes:
+        eventually(lambda: table.check(cluster.wire(node)) is None)
+
+
+def test_two_damaged_replicas_wait_for_the_operator(make_cluster):
+    """Only they have a write at QUORUM, below the runs that they lose."""
+    cluster, table = filled(make_cluster, 3)
+    a, b, c = cluster.nodes
+    cluster.stop(c)
+    table.put(cluster.wire(a), [KEYS], 'QUORUM')
+    flush([a, b])
+    cluster.start(c)
+    cluster.sees(a, 'ks.t')
+    kept = {node: runs_of(cluster, node) for node in (a, b)}
+    table.put(cluster.wire(a), [KEYS + 1], 'ALL')
+    flush(cluster.nodes)
+    cluster.stop(a, b)
+    for node in a, b:
+        [newest] = set(runs_of(cluster, node)) - set(kept[node])
+        newest.unlink()
+    cluster.start(a, b)
+    for node in a, b:
+        await_line(cluster, node, STUCK)
+        assert RESTORED not in cluster.log_text(node)
+    assert 'another replica is damaged too' in nodetool(c, 'repair', 'ks', status=2)
+    with pytest.raises(cqlwire.CqlError):
+        cluster.wire(c).query(f'SELECT k FROM ks.t WHERE k = {KEYS}', cl='QUORUM')
+
+    nodetool(a, 'scrub', '-s', 'ks')
+    eventually(lambda: nodetool(c, 'repair', 'ks'))
+    await_line(cluster, b, RESTORED)
+    check_each_replica(cluster, table)
+
+
+def test_replicas_with_damage_at_different_tokens_refill_each_other(make_cluster):
+    cluster, table = filled(make_cluster, 2)
+    wire = cluster.wire(cluster.nodes[0])
+    keys = table.put(wire, range(40), 'ALL')
+    tokens = {int.from_bytes(k): int.from_bytes(token, signed=True)
+              for k, token in wire.query('SELECT k, token(k) FROM ks.t').rows}
+    keys.sort(key=tokens.get)
+    flush(cluster.nodes)
+    cluster.stop()
+    for node, k in zip(cluster.nodes, (keys[5], keys[-5])):
+        [run] = runs_of(cluster, node)
+        flip(run, run.read_bytes().index(table.rows[k][100:120]))
+    cluster.start()
+    for node in cluster.nodes:
+        eventually(lambda: nodetool(node, 'garbagecollect', 'ks') is not None)
+    for node in cluster.nodes:
+        await_line(cluster, node, RESTORED)
+    check_each_replica(cluster, table)
+
+
+IMMEDIATE = "WITH gc_grace_seconds = 0 AND tombstone_gc = {'mode': 'immediate'}"
+
+
+@pytest.mark.parametrize('is_altered_later', [False, True])
+def test_a_damaged_log_brings_no_deleted_row_back(make_cluster, is_altered_later):
+    """The write after the damage has no other copy. A scrub cannot overtake the refill."""
+    cluster, table = filled(make_cluster, 3, '' if is_altered_later else IMMEDIATE)
+    a, b, c = cluster.nodes
+    wire = cluster.wire(a)
+    table.put(wire, [KEYS], 'ALL', mark=b'<before>')
+    wire.query('DELETE FROM ks.t WHERE k = 7', cl='ALL')
+    del table.rows[7]
+    table.put(wire, [KEYS + 1], 'ALL', mark=b'<after>')
+    table.put(wire, [KEYS + 2], 'ALL')
+    cluster.kill(c)
+    if is_altered_later:
+        eventually(lambda: wire.query(f'ALTER TABLE ks.t {IMMEDIATE}'))
+        cluster.agree([a, b])
+    wait_until_purgeable()
+    for node in a, b:
+        nodetool(node, 'garbagecollect')
+    cluster.stop(a, b)
+    [path] = [p for p in segments(cluster.directory / c / 'data') if b'<after>' in p.read_bytes()]
+    content = path.read_bytes()
+    begin, end = content.index(b'<before>'), content.index(b'<after>')
+    path.write_bytes(content[:begin] + b'?' * (end - begin) + content[end:])
+
+    cluster.start(c)
+    eventually(lambda: table.put(cluster.wire(c), [KEYS + 3]))
+    if not is_altered_later:
+        flush([c])
+    cluster.start(a)
+    eventually(lambda: len(nodetool(c, 'status').split('\nUN ')) == 3)
+    await_line(cluster, c, 'are damaged, and reads of them fail')
+    assert 'dropped' not in nodetool(c, 'scrub', '-s', 'ks', status=2)
+    cluster.start(b)
+    await_line(cluster, c, RESTORED)
+    check_each_replica(cluster, table)
