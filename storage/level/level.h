@@ -355,10 +355,9 @@ enum {
     LEVEL_FORMAT_FILTERS,
     LEVEL_FORMAT_COLUMNS,
     LEVEL_FORMAT_CORRECTIONS,
-    LEVEL_FORMAT_HIDDEN,
     /* The version that every cluster can read, and which a file gets with its first job. */
     LEVEL_FORMAT_WRITTEN = LEVEL_FORMAT_CORRECTIONS,
-    LEVEL_FORMAT_NEWEST = LEVEL_FORMAT_HIDDEN
+    LEVEL_FORMAT_NEWEST = LEVEL_FORMAT_CORRECTIONS
 };
 
 #endif
