@@ -9,6 +9,7 @@
  * the previous release does not, and stream readers would pass over the writes that it leads. So a
  * rolling upgrade waits until every member is known to have the features. */
 #include "server/control/control_priv.h"
+#include "server/coord/moves.h"
 
 enum {
     /* A member whose program is not known is taken to be down after so long. */
@@ -109,16 +110,17 @@ static bool awaits_member(struct control *c, const struct metadata_state *s)
         return unknown != NULL;
     if (!is_rolling_upgrade(c, s))
         return false;
+    if (!may_tell(c))
+        return true;
     struct member last = {.host_id = unknown->host_id,
                           .internode = gossip_address(c->gossip, &unknown->host_id)};
     peers_note(c, &last);
     char address[ADDRESS_TEXT_MAX];
-    address_format(last.internode, address);
-    if (may_tell(c))
-        control_log(c, EVENT_CLUSTER, EVENT_WARN,
-                    "this node waits to finish its upgrade, because %s is down and may still run a "
-                    "release before %s. Start that node with %s, or remove it",
-                    address, features_release(FEATURES_FLOOR), features_release(FEATURES_FLOOR));
+    moves_name(&last, address);
+    control_log(c, EVENT_CLUSTER, EVENT_WARN,
+                "this node waits to finish its upgrade, because %s is down and may still run a "
+                "release before %s. Start that node with %s, or remove it",
+                address, features_release(FEATURES_FLOOR), features_release(FEATURES_FLOOR));
     return true;
 }
 
