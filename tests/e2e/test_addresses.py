@@ -39,7 +39,9 @@ class Site:
         self.make_node, self.directory = make_node, directory
         self.base, self.port = clusters.free_base(), helenus.free_port()
         self.key, self.program = directory / 'key', None
-        make_node('--internode-key-file', str(self.key), *SMALL).start().terminate()
+        subprocess.run(['sh', '-ec', 'openssl req -x509 -newkey ed25519 -nodes -subj /CN=helenus '
+                        '-keyout key -out cert; cat cert >> key'], cwd=directory, check=True,
+                       capture_output=True)
 
     def at(self, number):
         return f'{self.base}.1.{number}'

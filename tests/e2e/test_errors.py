@@ -1,6 +1,8 @@
 """Errors reach the driver as the exceptions that applications catch, and leave the connection
 usable."""
 
+import time
+
 import pytest
 from cassandra import AlreadyExists, ConsistencyLevel, InvalidRequest, Unavailable
 from cassandra.policies import FallthroughRetryPolicy
@@ -137,11 +139,12 @@ def test_consistency_and_timeout_in_the_text(server, keyspace):
     c.query(f'CREATE TABLE {keyspace}.t (k int PRIMARY KEY, v int)')
     c.query(f'INSERT INTO {keyspace}.t (k, v) VALUES (1, 1) USING CONSISTENCY QUORUM AND TTL 1000 '
             f'AND TIMEOUT 2s')
+    later = time.time_ns() // 1000 + 3600_000_000
     c.query(f'UPDATE {keyspace}.t USING TIMEOUT 500ms AND CONSISTENCY LOCAL_QUORUM AND TIMESTAMP '
-            f'9000000000000000 SET v = 2 WHERE k = 1')
+            f'{later} SET v = 2 WHERE k = 1')
     r = c.query(f'SELECT v, writetime(v) FROM {keyspace}.t WHERE k = 1 USING CONSISTENCY ONE AND '
                 f'TIMEOUT 2s')
-    assert r.rows == [[b'\0\0\0\2', (9000000000000000).to_bytes(8, 'big')]]
+    assert r.rows == [[b'\0\0\0\2', later.to_bytes(8, 'big')]]
     c.query(f'BEGIN BATCH USING CONSISTENCY ALL INSERT INTO {keyspace}.t (k) VALUES (5); APPLY '
             f'BATCH')
     c.query(f'DELETE FROM {keyspace}.t USING CONSISTENCY QUORUM WHERE k = 5')

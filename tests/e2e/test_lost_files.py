@@ -201,6 +201,7 @@ def test_a_first_start_that_was_interrupted(make_node):
     """Nothing that it had not made yet counts as lost."""
     node = make_node(*OPTIONS)
     node.start().kill()
+    (node.directory / 'create-cluster').touch()  # it is there until the node serves
     for name in 'format.copy', 'commitlog/checkpoint', 'node', 'shards/001', 'shards/000':
         path = node.directory / name
         shutil.rmtree(path) if path.is_dir() else path.unlink()

@@ -112,7 +112,8 @@ def test_time(tables):
     cql.execute(txn('INSERT INTO a (k, n) VALUES (2, 1);'))
     for written, ttl in rows(cql, 'SELECT writetime(n), ttl(n) FROM a WHERE k IN (1, 2)'):
         assert abs(written / 1e6 - time.time()) < 600 and 0 < ttl <= 1000
-    cql.execute(f'INSERT INTO r (k, c, v) VALUES (1, 1, 1) USING TIMESTAMP {1 << 60}')
+    tomorrow = time.time_ns() // 1000 + 86400_000_000
+    cql.execute(f'INSERT INTO r (k, c, v) VALUES (1, 1, 1) USING TIMESTAMP {tomorrow}')
     cql.execute('UPDATE r SET v = 2 WHERE k = 1 AND c = 1')
     assert rows(cql, 'SELECT v FROM r') == [(2,)]
     cql.execute('DELETE FROM r WHERE k = 1')

@@ -51,8 +51,8 @@ list(APPEND wraps stretch_memory_note_write stretches_compare)
 # For sim_stream.c, sim_situations.c and deletion_expiry.c.
 list(APPEND wraps store_take_piece store_take_mutation batch_replay_note_stored result_diff
     store_sums_ask)
-# For check_copies.c.
-list(APPEND wraps coord_write_err electorate_is_written replicas_add_spares)
+# For check_copies.h.
+list(APPEND wraps electorate_is_written replicas_add_spares)
 # For sim_files.c.
 list(APPEND wraps readdir closedir)
 # For plant_queries.c.

@@ -6,6 +6,7 @@
 #include "repair/hints.h"
 #include "repair/local.h"
 #include "server/run/alive.h"
+#include "tests/sim/check_copies.h"
 #include "tests/sim/deletions.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/lost_messages.h"
@@ -190,14 +191,25 @@ static bool is_hint(const struct message *m)
 }
 
 WRAPS(coord_write_reply);
+static bool judges_write;
+
+static enum coord_progress reply_to_write(struct coord_write *w, struct message *m,
+                                          struct message_queue *out)
+{
+    judges_write = true;
+    enum coord_progress progress = __real_coord_write_reply(w, m, out);
+    judges_write = false;
+    return progress;
+}
+
 enum coord_progress __wrap_coord_write_reply(struct coord_write *w, struct message *m,
                                              struct message_queue *out)
 {
     struct message_queue sent = {0};
     plant_counter_reply(m);
     if (planted != PLANT_NO_ANSWER_NO_HINT || m->err == OK)
-        return __real_coord_write_reply(w, m, out);
-    enum coord_progress progress = __real_coord_write_reply(w, m, &sent);
+        return reply_to_write(w, m, out);
+    enum coord_progress progress = reply_to_write(w, m, &sent);
     for (struct message *x; (x = message_pop(&sent));)
         if (is_hint(x))
             message_reply(out, x, OK);
@@ -213,7 +225,10 @@ bool __wrap_level_reached(uint16_t cl, const struct replicas *all, uint32_t acke
 {
     if (planted == PLANT_ACK_ONE_SHORT && acked)
         acked |= ~acked & -~acked & ((1u << all->count) - 1);
-    return __real_level_reached(cl, all, acked, hinted);
+    bool is_reached = __real_level_reached(cl, all, acked, hinted);
+    if (is_reached && judges_write)
+        check_copies(cl, all, acked);
+    return is_reached;
 }
 
 /* --- Replicas take what was judged by an older view ------------------------------------------- */
