@@ -137,10 +137,11 @@ def test_mistakes_are_undone(single, tmp_path):
         session.execute(statement)
     too_early = moment()
     assert 'quick has durable_writes = false' in turn_on(node, place)
+    tomorrow = time.time_ns() // 1000 + 86400_000_000
     for statement in ["INSERT INTO ks.t (k, v) VALUES (3, 'in the log')",
                       'DELETE FROM ks.t WHERE k = 2',
                       "INSERT INTO ks.t (k, v) VALUES (9, 'stays deleted') USING TIMESTAMP 7",
-                      f"INSERT INTO ks.t (k, v) VALUES (4, 'future') USING TIMESTAMP {2 ** 62}",
+                      f"INSERT INTO ks.t (k, v) VALUES (4, 'future') USING TIMESTAMP {tomorrow}",
                       'ALTER TABLE ks.t ADD w int', 'UPDATE ks.t SET w = 1 WHERE k = 1 IF EXISTS',
                       'UPDATE ks.n SET n = n + 2 WHERE k = 1', 'TRUNCATE ks.cut',
                       'UPDATE ks.cut SET l = l + [2] WHERE k = 2',
