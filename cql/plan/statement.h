@@ -186,7 +186,8 @@ struct exec_env {
     /* Of a write that may be tried again: all of the above follows from it (request_id.h). Null
      * when there is none. */
     struct bytes request_id;
-    struct arena *arena;        /* of the request: everything produced lives here */
+    int64_t request_age_us; /* by how much the node's clock is ahead of that id, and so of `now` */
+    struct arena *arena;    /* of the request: everything produced lives here */
     const struct bytes *values; /* statement->binds_count of them, already in order */
     uint16_t values_count;
     uint8_t protocol_version;

@@ -14,7 +14,7 @@ import pytest
 from cassandra import ConsistencyLevel, InvalidRequest, Unauthorized
 from cassandra.protocol import ConfigurationException
 from cassandra.query import dict_factory
-from cassandra.util import min_uuid_from_time, unix_time_from_uuid1
+from cassandra.util import min_uuid_from_time, unix_time_from_uuid1, uuid_from_time
 
 import access_cells
 import helenus
@@ -168,6 +168,11 @@ def test_times(cql):
             cql.execute(f'INSERT INTO t (p) VALUES (2) USING TIMESTAMP {wrong}')
     with pytest.raises(InvalidRequest, match='25 s old.*earlier attempt'):
         cql.execute(f'INSERT INTO t (p) VALUES (2) USING TIMESTAMP {at - 26_000_000}')
+    for seconds, why in (-26, '25 s old.*earlier attempt'), (55, 'ahead of'):
+        with pytest.raises(InvalidRequest, match=why):
+            cql.execute('INSERT INTO t (p) VALUES (2) USING REQUEST_ID %s',
+                        [uuid_from_time(time.time() + seconds)])
+    cql.execute('INSERT INTO t (p) VALUES (2) USING REQUEST_ID %s', [uuid_from_time(time.time())])
 
 
 def test_a_write_that_is_sent_again_is_logged_once(server, cql, keyspace):

@@ -595,6 +595,12 @@ static void hash_rows_before(struct logging *l)
 
 /* --- Groups ----------------------------------------------------------------------------------- */
 
+/* With a request id, `now` is the time of that id, but readers go by the clock. */
+static int64_t clock_us(const struct logging *l)
+{
+    return l->env->now.wall.us + l->env->request_age_us;
+}
+
 static err_t refuse_time(const struct logging *l, const char *why)
 {
     return fail_set(
@@ -602,8 +608,7 @@ static err_t refuse_time(const struct logging *l, const char *why)
         "cdc: a write to %.*s.%.*s has the timestamp %lld, which is %s: readers of its "
         "change log would miss the change. %sIs the client's clock right?",
         BYTES_FMT(l->table->keyspace), BYTES_FMT(l->table->name), (long long)l->time, why,
-        l->time < l->env->now.wall.us ? "An earlier attempt of this write may have been applied. "
-                                      : "");
+        l->time < clock_us(l) ? "An earlier attempt of this write may have been applied. " : "");
 }
 
 static void end_mutation(struct logging *l)
@@ -617,7 +622,7 @@ static err_t begin_group(struct logging *l, int64_t time)
 {
     const struct streams *streams = l->env->logs->streams;
     const struct stream_generation *g = streams_at(streams, time);
-    int64_t now_us = l->env->now.wall.us;
+    int64_t now_us = clock_us(l);
     int64_t leeway_us = l->env->has_timestamps_of_nodes ? NODES_APART_S * 1000000 : LEEWAY_US;
     uint8_t key[STREAM_ID_BYTES];
     l->time = time;

@@ -146,6 +146,8 @@ err_t request_id_follow(const struct modify_part *parts, size_t count, struct ex
     d->timeuuid.clock_seq_node = (load_be64(digest + 8) & 0x3fffffffffffffff) | 0x8000010000000000;
     env->random = &d->random;
     env->timeuuid = &d->timeuuid;
+    env->request_age_us += env->now.wall.us - us;
+    env->has_timestamps_of_nodes = false;
     env->now.wall.us = us;
     env->now_s = wall_s(env->now.wall);
     env->timestamp_us = us;
