@@ -78,6 +78,30 @@ def test_the_next_start_takes_the_snapshot(make_cluster, tmp_path):
     assert keys(cluster, node, 't') == list(range(ROWS))
 
 
+@pytest.mark.slow
+def test_each_missed_drop_has_a_snapshot_name_of_its_own(make_cluster):
+    """Otherwise restoring or clearing one by its name would take the others with it."""
+    cluster = make_cluster({'dc1': 3})
+    first, _, node = cluster.nodes
+    c = cluster.wire(first)
+    keyspaces = 'one', 'two', 'three'
+    for ks in keyspaces:
+        c.query(f"CREATE KEYSPACE {ks} WITH replication = "
+                "{'class': 'SimpleStrategy', 'replication_factor': 3}")
+        c.query(f'CREATE TABLE {ks}.t (k int PRIMARY KEY)')
+        c.query(f'INSERT INTO {ks}.t (k) VALUES (1)', cl='ALL')
+    cluster.stop(node)
+    for ks in keyspaces:
+        c.query(f'DROP TABLE {ks}.t')
+    cluster.start(node)
+
+    def tags():
+        return re.findall(r'^dropped-\S+', nodetool(node, 'listsnapshots'), re.M)
+
+    eventually(lambda: len(tags()) == len(keyspaces))
+    assert len(set(tags())) == len(keyspaces)
+
+
 @pytest.mark.long  # it builds an earlier release
 def test_a_node_that_waits_to_finish_its_upgrade(make_cluster, tmp_path_factory):
     """Two of five voters are no majority, but one of them tells the other of the DROP."""

@@ -201,6 +201,9 @@ static bool add_loss(struct metadata *m, struct metadata_state *before, const st
             buf_put(&tables, &t, sizeof t);
     if (tables.n == 0)
         return false;
+    /* The millisecond names the snapshot, and a node that was down hears of many losses at once. */
+    at.us = at.us > l->next_at.us ? at.us : l->next_at.us;
+    l->next_at.us = at.us - at.us % 1000 + 1000;
     struct metadata_loss x = {.before = metadata_state_ref(before),
                               .at = at,
                               .tables = xmalloc(tables.n),

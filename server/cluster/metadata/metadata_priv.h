@@ -357,6 +357,7 @@ struct marks {
 struct losses {
     struct metadata_loss *all; /* by ascending epoch */
     size_t count;
+    struct wall_us next_at; /* the earliest time that the next loss may get */
     /* What METADATA_BEFORE_LOSS_KEY has. That is unknown after a write has failed. */
     enum rollback_key {
         ROLLBACK_IS_FREE,
