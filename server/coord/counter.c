@@ -115,6 +115,13 @@ static uint32_t who_refused(const struct counter_part *p, const struct replicas 
     return set;
 }
 
+/* The leader checks this too, but its refusal would read as if no replica were up. */
+static err_t check_spares(struct replicas all, struct token token, uint16_t cl, struct fail *fail)
+{
+    replicas_add_spares(&all, token, cl);
+    return all.asked ? level_check(cl, &all, replicas_up(&all), true, fail) : OK;
+}
+
 /* This node if it is a replica, else the nearest one: of those that are settled, for nobody knows
  * what one did that is gone. */
 static err_t choose_leader(const struct coord_write_options *o, const struct counter_part *p,
@@ -125,6 +132,8 @@ static err_t choose_leader(const struct coord_write_options *o, const struct cou
     replicas_of(o->env, p->mutation->table->ks, p->mutation->token, &all);
     uint32_t without = who_refused(p, &all);
     TRY(level_check(o->cl == CL_ANY ? CL_ONE : o->cl, &all, replicas_up(&all), true, fail));
+    if (all.view->schema->marks & SCHEMA_HAS_ASKED)
+        TRY(check_spares(all, p->mutation->token, o->cl, fail));
     for (uint16_t i = 0; i < all.count; i++)
         if (all.nodes[i] == all.view->self && !(without >> i & 1)) {
             *out = view_self(all.view);

@@ -5,7 +5,7 @@ import concurrent.futures
 import contextlib
 
 import pytest
-from cassandra import InvalidRequest, Unavailable
+from cassandra import ConsistencyLevel, InvalidRequest, Unavailable
 from cassandra.protocol import ConfigurationException
 
 import clusters
@@ -78,6 +78,11 @@ def test_a_raise_from_one_replica_survives_a_lost_disk(make_cluster):
     assert {k % 3 for k in written} == {0, 1, 2}
 
     cluster.kill(lost)
+    clusters.eventually(lambda: cluster.run('nodetool', first, 'status').count('\nDN') == 2)
+    for k in range(90):
+        with pytest.raises(Unavailable) as refusal:
+            session.execute(clusters.statement(texts[2] % k, 'QUORUM'))
+        assert refusal.value.consistency == ConsistencyLevel.QUORUM
     cluster.start(down)
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         replaced = pool.submit(cluster.replace, lost)
