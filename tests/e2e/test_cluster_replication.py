@@ -89,9 +89,9 @@ def test_a_raise_from_one_replica_survives_a_lost_disk(make_cluster):
         clusters.eventually(lambda: 'removenode force' in cluster.log_text(lost), 60)
         cluster.run('nodetool', first, 'removenode', 'force')
         replaced.result()
-    cluster.moved()
     assert written == {row.k for table in 'tc' for row in clusters.eventually(
-        lambda: list(session.execute(clusters.statement(f'SELECT k FROM ks.{table}', 'ALL'))))}
+        lambda: list(session.execute(clusters.statement(f'SELECT k FROM ks.{table}', 'QUORUM'))))}
+    cluster.moved()
 
 
 @pytest.mark.slow

@@ -48,13 +48,18 @@ static err_t copy_from(const struct mover_plan *p, const struct replicas *all,
 }
 
 /* All that are there, in the order of their numbers behind this node. */
-static err_t sync_with(const struct mover_plan *p, const struct replicas *all,
+static err_t sync_with(const struct mover_plan *p, struct replicas *all, struct token to,
                        struct repair_group *g)
 {
     uint32_t present = replicas_up(all);
     uint32_t lacking = moves_lacking(p->ks, all), absent = replicas_all(all) & ~present;
     if (!moves_may_sync(p->ks, all, present, lacking))
         return waits(p, all, absent ? absent : lacking);
+    /* Spares have the only other copy of the newest writes of a dead replica. */
+    if (moves_dead(all) & all->before) {
+        replicas_add_spares(all, to, CL_ALL);
+        present = replicas_up(all);
+    }
     for (uint32_t node = 0; node < p->v->members_count; node++)
         for (uint16_t i = 0; i < all->count; i++)
             if (all->nodes[i] == node && node != p->v->self && (present >> i & 1))
@@ -70,14 +75,14 @@ static bool gains(const struct mover_plan *p, const struct replicas *all)
     return false;
 }
 
-static err_t add_range(struct mover_plan *p, const struct replicas *all, struct token after,
+static err_t add_range(struct mover_plan *p, struct replicas *all, struct token after,
                        struct token to)
 {
     if (p->kind == MOVE_COPY ? !gains(p, all) : moves_leader(all) != p->v->self)
         return OK;
     struct repair_group g = {.participants = {p->v->members[p->v->self].number},
                              .participants_count = 1};
-    TRY(p->kind == MOVE_COPY ? copy_from(p, all, &g) : sync_with(p, all, &g));
+    TRY(p->kind == MOVE_COPY ? copy_from(p, all, &g) : sync_with(p, all, to, &g));
     if (g.participants_count > 1) /* else nobody has anything of it */
         repair_plan_add_to_group(&p->builds, p->a, &g, after, to);
     return OK;
