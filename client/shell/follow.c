@@ -37,7 +37,7 @@ struct follow {
     /* By the server's clock, which is ahead of ours by offset_ms. */
     int64_t offset_ms, began_ms, looked_ms, far_ms, forgot_ms;
     struct seen newer, older;
-    bool has_heading;
+    bool has_heading, has_named_level;
 };
 
 /* A row of the log. */
@@ -186,6 +186,10 @@ static bool look(struct follow *f, int64_t since_ms, bool *refused)
         struct response *page = arena_new(&s->arena, struct response);
         if (!query_page(s, text, &p, true, s->settings->request_timeout_s, page)) {
             *refused = page->opcode == OPCODE_ERROR && page->error_code >= 0x2000;
+            if (!*refused && level == CL_ONE && !f->has_named_level)
+                shell_put_aside(s, bytes_str("FOLLOW waits for a quorum in each datacenter. To ask "
+                                             "only one replica, set CONSISTENCY LOCAL_ONE.\n"));
+            f->has_named_level = true;
             return false;
         }
         take_page(f, page, &changes);
