@@ -49,6 +49,8 @@ static json_t *health_of(struct sim_node *n, enum health items[HEALTH_ITEMS])
 static bool reports(struct sim_node *n, enum health_item item)
 {
     enum health items[HEALTH_ITEMS] = {HEALTH_OK};
+    if (control_has_left(n->machines.control)) /* it must say that, and nothing of the cluster */
+        item = ITEM_no_clients;
     json_t *answer = health_of(n, items);
     bool is_ok = strcmp(json_string_value(json_object_get(answer, "status")), "ok") == 0;
     json_decref(answer);
