@@ -21,12 +21,11 @@ bool loss_may_uncover(const struct table *t, enum lost_part lost, enum remaining
     if (lost == LOST_OF_LEVEL && rows == ROWS_IN_LEVEL)
         return false;
     /* The other proofs need to know the rules of all purges so far. The mode ttl also purges
-     * without a repair, but only what covers expired data. */
+     * without a repair, but only what covers expired data. The mode disabled proves no more than
+     * the mode repair, because this node may not know yet that the table has left it. */
     const struct purge_records *p = &t->purged;
     if (p->until_s || p->last_fence_us || gc_traits(&t->options)->follows == GC_FOLLOWS_CLOCK)
         return true;
-    if (table_never_purges(t))
-        return false;
     /* A tombstone is purged only after a repair in which this replica has flushed it. */
     if (lost == LOST_OF_LOG)
         return false;

@@ -91,7 +91,7 @@ static bool history_of(size_t n, struct history *h, bool *is_altered)
     return n == 0;
 }
 
-// Only a table that was altered hides more than it must.
+// Only a table that was altered, or that never purges, hides more than it must.
 static void every_history(void **state)
 {
     (void)state;
@@ -100,11 +100,20 @@ static void every_history(void **state)
     arena_init(&arena, 0);
     for (size_t n = 0; history_of(n, &h, &is_altered); n++) {
         bool hides = loss_may_uncover(&h.is, h.lost, h.rows, false);
-        if (hides != row_can_return(&h) && !(hides && is_altered))
+        if (hides != row_can_return(&h) && !(hides && (is_altered || table_never_purges(&h.is))))
             fail_msg("history %zu: the rows are %s", n, hides ? "hidden in vain" : "not hidden");
         assert_false(loss_may_uncover(&h.is, h.lost, h.rows, true));
     }
     arena_free(&arena);
+}
+
+// The node may have been down while the table had another mode. The log is judged again later.
+static void an_outdated_mode_proves_nothing(void **state)
+{
+    (void)state;
+    struct table t = table_of(TOMBSTONE_GC_DISABLED, GRACE_S);
+    assert_true(loss_may_uncover(&t, LOST_OF_RUN, ROWS_IN_LEVEL, false));
+    assert_true(loss_may_uncover(&t, LOST_OF_LEVEL, ROWS_IN_RUN, false));
 }
 
 static void tables_that_hide_nothing(void **state)
@@ -125,6 +134,7 @@ static void tables_that_hide_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(every_history),
+                                       cmocka_unit_test(an_outdated_mode_proves_nothing),
                                        cmocka_unit_test(tables_that_hide_nothing)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
