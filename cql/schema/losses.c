@@ -4,11 +4,13 @@
 #include "cql/schema/rounds.h"
 
 /* Entries of indexes are checked against their rows. Rows of a change log and of the system
- * keyspaces are history, and a vote that comes back is below a floor (server/paxos/README.md). */
+ * keyspaces, except for the denylist, are history. A vote that comes back is below a floor
+ * (server/paxos/README.md). */
 static bool has_deletions_to_keep(const struct table *t)
 {
-    return t->base == NULL && !t->ks->is_system && t->kind != TABLE_KIND_CHANGE_LOG &&
-           !table_is_rounds(t);
+    if (t->ks->is_system)
+        return bytes_equal_str(t->name, "partition_denylist");
+    return t->base == NULL && t->kind != TABLE_KIND_CHANGE_LOG && !table_is_rounds(t);
 }
 
 bool loss_may_uncover(const struct table *t, enum lost_part lost, enum remaining_rows rows,

@@ -127,6 +127,8 @@ static void tables_that_hide_nothing(void **state)
     assert_false(loss_may_uncover(&log, LOST_OF_RUN, ROWS_IN_LEVEL, false));
     ks.is_system = true;
     assert_false(loss_may_uncover(&base, LOST_OF_RUN, ROWS_IN_LEVEL, false));
+    base.name = bytes_str("partition_denylist");
+    assert_true(loss_may_uncover(&base, LOST_OF_RUN, ROWS_IN_LEVEL, false));
     ks = (struct keyspace){.replication = {.class = REPLICATION_SIMPLE, .factor = 1}};
     assert_false(loss_may_uncover(&base, LOST_OF_RUN, ROWS_IN_LEVEL, false));
 }
