@@ -195,7 +195,8 @@ struct run_damage run_slices_find_damage(struct run_slices *s, const struct run_
         for (size_t i = 0; i < s->list->count; i++) {
             const struct run *r = &s->list->runs[i];
             bool is_damaged = is_input(s, r) && (takes_all || !is_readable(s, r, place, to));
-            d.ends[i] = is_damaged ? end_of_damage(s, r, place->done, to) : place->done;
+            struct token limit = takes_all ? to : TOKEN_MAX;
+            d.ends[i] = is_damaged ? end_of_damage(s, r, place->done, limit) : place->done;
             d.lost.to = d.ends[i].value > d.lost.to.value ? d.ends[i] : d.lost.to;
         }
     return d;

@@ -57,7 +57,8 @@ struct run_damage {
      * not damaged there. */
     struct token ends[RUNS_MAX];
 };
-/* After ERR_CORRUPT: finds the damage from *place on, up to `to` at most. */
+/* After ERR_CORRUPT: finds the damage from *place on. It may end behind `to`: a repair sweeps one
+ * leaf at a time, and each loss costs a hidden run. */
 struct run_damage run_slices_find_damage(struct run_slices *s, const struct run_place *place,
                                          struct token to);
 

@@ -129,6 +129,29 @@ static void test_a_compaction_meets_damage(void **state)
     bench_free(b);
 }
 
+/* A repair sweeps single leaves, of which one damaged piece may span thousands. */
+static void test_a_narrow_sweep_passes_a_whole_piece(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(RUNS_ALWAYS);
+    size_t first = 0;
+    put_run(b, 0, KEYS, 2);
+    node_close(&b->node);
+    flip(run_path(b, "1-1.mdb"), size_of(run_path(b, "1-1.mdb")) / 2, PAGE_BYTES);
+    node_open(&b->node);
+    size_t count = count_unreadable(b);
+    while (row_at(b, first) != UNREADABLE)
+        first++;
+    restart(b);
+    struct token_set one = token_set_of(token_before(token_at(b, first)), token_at(b, first));
+    assert_true(count > 1 && store_sweep_ask(b->node.store, table_of(b), &one));
+    while (!store_has_holes(b->node.store, table_of(b)))
+        assert_true(node_run_job(&b->node));
+    assert_true(store_holes(b->node.store, table_of(b)).to.value >= token_at(b, first + 1).value);
+    token_set_free(&one);
+    bench_free(b);
+}
+
 /* --- A file loses a tombstone ----------------------------------------------------------------- */
 
 static bool says(void *answer, const struct keyspace *ks)
@@ -535,6 +558,7 @@ int main(void)
         cmocka_unit_test(test_each_part_of_a_file),
         cmocka_unit_test(test_missing_short_and_foreign_files),
         cmocka_unit_test(test_a_compaction_meets_damage),
+        cmocka_unit_test(test_a_narrow_sweep_passes_a_whole_piece),
         cmocka_unit_test(test_lost_tombstones),
         cmocka_unit_test(test_unhiding_at_any_step),
         cmocka_unit_test(test_tombstones_outlast_hidden_rows),
