@@ -4,6 +4,7 @@
 #include "cql/data/attached.h"
 #include "cql/schema/rounds.h"
 #include "storage/log/log_record.h"
+#include "storage/runs/run_losses.h"
 
 enum { LOG_SPARE_BYTES_MAX = 64 << 10 };
 
@@ -171,6 +172,9 @@ err_t store_write_as(struct store *s, struct bytes mutation, struct write_option
         is_too_large(s, mutation))
         return ERR_INVALID;
     TRY(admit(s, mutation, how.class, store_is_backlogged(s)));
+    if (__builtin_expect(how.source != SOURCE_NEW, 0) && log &&
+        source_guard_of(how.source) == GUARD_COMMAND)
+        TRY(runs_note_restored(s));
     throttle->written_bytes += mutation.n;
     if (__builtin_expect(throttle->is_on, 0))
         throttle->credit_bytes -= (int64_t)mutation.n;

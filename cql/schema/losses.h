@@ -13,9 +13,10 @@
 enum lost_part {
     /* A piece, a page or a large entry of the level. */
     LOST_OF_LEVEL,
-    /* A run or a part of it; or flushes of which it is not known where they were stored. */
+    /* A run or a part of it; flushes of which it is not known where they were stored; or records of
+     * a restore, whose tombstones may be too old to wait for a repair. */
     LOST_OF_RUN,
-    /* Records of the commit log that were not flushed. */
+    /* Other records of the commit log that were not flushed. */
     LOST_OF_LOG,
     LOST_PARTS
 };

@@ -181,7 +181,8 @@ void run_flush_end(struct run_flush *f, struct store *s, err_t err)
         store_runs_retire(s, run_writer_abandon(&f->writer));
     for (const struct planned_run *p = f->runs; p < f->runs + f->count; p++) {
         s->runs.totals.flush_written_bytes += p->run.identity.bytes;
-        if (p->is_written)
+        /* Restored rows may be older than any tombstone. */
+        if (p->is_written && s->runs.restored_seq <= s->flushed_seq)
             store_runs_note_flushed(s, &p->run);
         if (p->is_written && !is_unsure)
             store_runs_retire(s, run_file_new(p->run.first, p->run.last));

@@ -1,6 +1,7 @@
 /* See run_losses.h. */
 #include "storage/runs/run_losses.h"
 
+#include "storage/jobs/flush_state.h"
 #include "storage/store_priv.h"
 
 /* A value of the store's state, with a `struct noted_loss` for each table that has not hidden its
@@ -10,6 +11,9 @@ struct noted_loss {
     struct uuid table_id;
     uint8_t part; /* enum lost_part */
 };
+
+/* Another one, with runs.restored_seq (be64). */
+static const char restored_key[] = "restored";
 
 void store_runs_tell_others(struct store *s, int64_t now_s, is_only_replica *is_alone, void *ctx)
 {
@@ -115,6 +119,24 @@ static err_t get_lost_writes(struct store *s, struct arena *a, struct bytes *out
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
+err_t runs_note_restored(struct store *s)
+{
+    uint8_t seq[8];
+    if (s->runs.restored_seq > (s->frozen ? s->flush->frozen_seq : s->flushed_seq))
+        return OK;
+    store_be64(seq, s->seq + 1);
+    TRY(store_state_put(s, bytes_str(restored_key), bytes_of(seq, sizeof seq)));
+    s->runs.restored_seq = s->seq + 1;
+    return OK;
+}
+
+static bool may_lack_restored(struct store *s, struct arena *a)
+{
+    struct bytes seq;
+    err_t err = store_state_get(s, bytes_str(restored_key), a, &seq);
+    return err == OK ? seq.n != 8 || load_be64(seq.p) > s->flushed_seq : err != ERR_NOT_FOUND;
+}
+
 err_t store_note_lost_writes(struct store *s, const struct schema *schema, enum lost_part lost,
                              is_only_replica *is_alone, void *ctx)
 {
@@ -123,6 +145,8 @@ err_t store_note_lost_writes(struct store *s, const struct schema *schema, enum 
     const struct table *t;
     arena_init(&a, 0);
     struct buf all = buf_in(&a);
+    if (may_lack_restored(s, &a))
+        lost = LOST_OF_RUN;
     for (size_t i = 0; (t = schema_next_table(schema, NULL, &i));)
         if (!table_is_local(t) && !is_alone(ctx, t->ks))
             buf_put(&all, &(struct noted_loss){t->id, (uint8_t)lost}, sizeof(struct noted_loss));

@@ -14,6 +14,7 @@
 #define STORAGE_RUNS_RUN_LOSSES_H
 
 #include "cql/schema/losses.h"
+#include "storage/catalogue.h"
 #include "storage/runs/run_list.h"
 #include "storage/store.h"
 
@@ -31,5 +32,9 @@ void runs_count_loss(struct level_table *record, struct run_list *l,
  * to true if rows of a run were hidden. */
 err_t runs_end_writer(const struct store *s, const struct table *t, struct run_lists *runs,
                       struct level_writer *w, err_t err, bool *has_hidden) MUST_USE;
+
+/* Notes durably that the next record of the log is a restore's, for store_note_lost_writes(). That
+ * costs one transaction for each memtable. */
+err_t runs_note_restored(struct store *s) MUST_USE;
 
 #endif

@@ -98,6 +98,8 @@ struct store_runs {
     uint64_t alone[ALONE_WORDS];
     /* True if store_must_hide() was false with the present schema. */
     bool has_judged_losses;
+    /* The record of the log that runs_note_restored() has noted last since the start, or 0. */
+    uint64_t restored_seq;
     /* True if the last flush found no room for a run. */
     bool lacks_room;
     /* Rows that reads have passed because a deletion in another source covers them. */

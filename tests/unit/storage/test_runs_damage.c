@@ -365,6 +365,36 @@ static void test_lost_writes_hide_replayed_rows(void **state)
     }
 }
 
+/* The other replicas may purge a restored tombstone without a repair. */
+static void test_the_log_loses_a_restore(void **state)
+{
+    (void)state;
+    for (int is_flushed = 0; is_flushed < 2; is_flushed++) {
+        struct bench *b = bench_new(RUNS_ALWAYS);
+        struct write_options how = {WRITE_CLASS_REPEATED, true, SOURCE_SNAPSHOT, b->node.now.wall};
+        struct buf m = {0};
+        replicate(b);
+        mutation_begin(&m, table_of(b), b->node.now.wall, bytes_str(b->keys[0]));
+        op_put_partition_deletion(&m, (struct deletion){2, 1});
+        for (int i = 0; i < 2; i++) { /* each memtable is noted */
+            put_run(b, 0, KEYS, 1);
+            check_ok(store_write_as(b->node.store, buf_bytes(&m), how, &(uint64_t){0}, NULL), NULL,
+                     "restore");
+        }
+        if (is_flushed)
+            node_flush(&b->node);
+        node_close(&b->node);
+        node_open_store(&b->node);
+        check_ok(store_begin_rebuild(b->node.store, 1), NULL, "rebuild");
+        check_ok(store_note_lost_writes(b->node.store, b->node.schema, LOST_OF_LOG, says,
+                                        &(bool){false}),
+                 NULL, "note");
+        assert_int_equal(store_must_hide(b->node.store), !is_flushed);
+        buf_free(&m);
+        bench_free(b);
+    }
+}
+
 enum { DELETED = 100 };
 
 /* The level has the tombstones of the first keys, and a run has rows that they cover. A piece of
@@ -564,6 +594,7 @@ int main(void)
         cmocka_unit_test(test_tombstones_outlast_hidden_rows),
         cmocka_unit_test(test_rows_that_arrived_after_the_last_repair),
         cmocka_unit_test(test_lost_writes_hide_replayed_rows),
+        cmocka_unit_test(test_the_log_loses_a_restore),
         cmocka_unit_test(test_the_level_loses_purged_tombstones),
         cmocka_unit_test(test_an_only_replica_hides_nothing),
         cmocka_unit_test(test_an_only_replica_of_another_keyspace),
