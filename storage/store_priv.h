@@ -28,6 +28,8 @@ struct table_counters {
 #include "storage/table_counters.def"
         uint64_t damaged_reads;
         bool refill_has_failed; /* see store_note_refill_failed() */
+        /* The flushes below this number have rows from before the table's newest holes. */
+        uint64_t suspect_flushes;
         /* How many stored blocks its last sweep or direct flush has changed. */
         uint64_t changed_blocks;
         struct store_spread rows, tombstones, runs_searched;

@@ -25,7 +25,7 @@ enum lost_part {
 enum remaining_rows {
     ROWS_IN_LEVEL,
     ROWS_IN_RUN,
-    /* In a run that no repair has compared, so they arrived after the last one. */
+    /* In a memtable, or in a run that no repair has compared: they arrived after the last one. */
     ROWS_IN_UNREPAIRED_RUN,
     ROWS_PLACES
 };

@@ -23,6 +23,7 @@
 #include "storage/jobs/flush_state.h"
 #include "storage/jobs/patching.h"
 #include "storage/jobs/table_merge.h"
+#include "storage/runs/run_losses.h"
 
 #include <stdlib.h>
 
@@ -423,7 +424,8 @@ static err_t record_flush(struct flush_job *j, struct progress *p, struct kv_txn
     TRY(put_flushed(txn, j->freeze_seq));
     TRY(store_mortal_put(j->store, &j->mortal, txn));
     TRY(index_flush_end(j->indexes, txn, &p->tables));
-    return run_flush_list(&j->runs, false, txn, &p->tables);
+    TRY(run_flush_list(&j->runs, false, txn, &p->tables));
+    return runs_hide_suspects(&j->runs, txn, &p->tables);
 }
 
 static err_t flush_some(struct flush_job *j, struct progress *p, uint64_t work_max)
@@ -577,7 +579,7 @@ struct flush_job *store_flush_begin(struct store *s, struct now now)
         s->frozen = s->active;
         s->flush->frozen_seq = s->seq;
         s->frozen_s = wall_s(now.wall);
-        s->flush->purge_waits = false;
+        s->flush->purge_waits = s->runs.must_flush_suspects = false;
         s->covered_read = s->covered_in_bulk = 0;
         s->active = memtable_new();
         memtable_take_huge(s->active, s->options.take_huge);
@@ -593,6 +595,7 @@ struct flush_job *store_flush_begin(struct store *s, struct now now)
         j->reserve = s->options.reserve;
     j->release_bytes += 2 * (int64_t)memtable_bytes(s->frozen);
     run_flush_plan(&j->runs, s, now);
+    runs_plan_suspects(s, &j->runs.suspects);
     memtable_pool_flush(s->pool, s->member);
     return j;
 }

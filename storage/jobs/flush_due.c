@@ -60,6 +60,8 @@ bool store_flush_wanted(struct store *s, struct now now)
         return true;
     if (memtable_is_empty(s->active))
         return false;
+    if (s->runs.must_flush_suspects) /* later writes would be hidden with them */
+        return true;
     if (__builtin_expect(store_room_wants_flush(s) || covers_much(s), 0) &&
         !memtable_pool_is_busy(s->pool))
         return true;

@@ -1,5 +1,6 @@
 /* Which tables of a store have holes, and how these are closed: see "Blocks" in store.h.
  * store_upkeep_look() notices them. */
+#include "storage/runs/run_losses.h"
 #include "storage/store_priv.h"
 
 bool store_has_holes(const struct store *s, const struct table *table)
@@ -13,8 +14,10 @@ bool store_has_holes(const struct store *s, const struct table *table)
 bool store_holes_are_new(struct store *s, struct now now)
 {
     bool are_new = s->holes_changed && s->holes_mark;
-    if (are_new)
+    if (are_new) {
         s->holes_seen = now.mono;
+        runs_note_suspects(s);
+    }
     s->holes_changed = false;
     return are_new;
 }

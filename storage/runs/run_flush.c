@@ -188,5 +188,6 @@ void run_flush_end(struct run_flush *f, struct store *s, err_t err)
             store_runs_retire(s, run_file_new(p->run.first, p->run.last));
     }
     free(f->runs);
+    buf_free(&f->suspects);
     buf_free(&f->walk.position.ck);
 }

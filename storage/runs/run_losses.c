@@ -45,11 +45,15 @@ static enum remaining_rows rows_of(const struct run *r)
                : ROWS_IN_RUN;
 }
 
+static bool was_told_alone(const struct store *s, uint32_t kv_slot)
+{
+    return __atomic_load_n(&s->runs.alone[kv_slot / 64], __ATOMIC_RELAXED) >> kv_slot % 64 & 1;
+}
+
 bool runs_hide(const struct store *s, const struct table *t, struct run_list *l,
                enum lost_part lost, const struct token_set *tokens)
 {
-    uint64_t alone = __atomic_load_n(&s->runs.alone[l->kv_slot / 64], __ATOMIC_RELAXED);
-    bool is_alone = alone >> l->kv_slot % 64 & 1;
+    bool is_alone = was_told_alone(s, l->kv_slot);
     bool hides = loss_may_uncover(t, lost, ROWS_IN_LEVEL, is_alone);
     if (hides)
         run_list_hide_level(l, tokens);
@@ -108,6 +112,76 @@ err_t runs_end_writer(const struct store *s, const struct table *t, struct run_l
     }
     token_set_free(&tokens);
     return level_writer_end(w, err);
+}
+
+/* --- Rows that were in memory ----------------------------------------------------------------- */
+
+struct suspect {
+    uint32_t slot;
+    /* The rows arrived after so many of the table's damages. */
+    uint32_t older_damages;
+};
+
+/* Returns the table's record, unless a lost part cannot have covered its rows in memory. A shard
+ * that has lost writes flushes the older ones before it serves. */
+static const struct level_table *record_of_suspect(const struct store *s, const struct table *t)
+{
+    const struct level_table *record = t && !s->rebuilding ? catalogue_record(&s->tables, t) : NULL;
+    return record && loss_may_uncover(t, LOST_OF_RUN, ROWS_IN_UNREPAIRED_RUN,
+                                      was_told_alone(s, record->kv_slot))
+               ? record
+               : NULL;
+}
+
+void runs_note_suspects(struct store *s)
+{
+    const struct table *t;
+    for (size_t i = 0; (t = schema_next_table(s->schema, NULL, &i));) {
+        bool is_active = store_memtable_holds(s->active, t);
+        if (!store_has_holes(s, t) || !record_of_suspect(s, t))
+            continue;
+        table_counters_of(&s->counters, t->slot)->suspect_flushes =
+            s->flushes + (s->frozen != NULL) + is_active;
+        s->runs.must_flush_suspects |= is_active;
+    }
+}
+
+void runs_plan_suspects(struct store *s, struct buf *out)
+{
+    struct memtable_table m;
+    for (size_t i = 0; memtable_table_next(s->frozen, &i, &m);) {
+        const struct table *t = schema_live_table(s->schema, &m.table_id, m.incarnation);
+        const struct level_table *record = record_of_suspect(s, t);
+        if (record == NULL || t->slot != m.slot)
+            continue;
+        bool is_older = s->holes_changed ||
+                        s->flushes < table_counters_of(&s->counters, t->slot)->suspect_flushes;
+        struct suspect x = {t->slot, is_older ? record->blocks.healed : record->blocks.damages};
+        buf_put(out, &x, sizeof x);
+    }
+}
+
+/* This counts as no new damage. A repair that refills the holes begins with such a flush. */
+err_t runs_hide_suspects(const struct run_flush *f, struct kv_txn *txn, struct catalogue *tables)
+{
+    const struct suspect *all = (const void *)f->suspects.p;
+    for (size_t i = 0; i < f->suspects.n / sizeof *all; i++) {
+        const struct level_table *record = catalogue_find(tables, all[i].slot);
+        const struct map_state *b = &record->blocks;
+        if (b->damages <= all[i].older_damages)
+            continue;
+        struct token_set tokens =
+            token_set_of(token_before(level_token(b->holes_from)), level_token(b->holes_to));
+        struct run_list *l = run_lists_get(&tables->runs, record->kv_slot);
+        if (run_flush_has(f, all[i].slot))
+            (void)run_list_hide_one(l, l->count - 1, &tokens);
+        else
+            run_list_hide_level(l, &tokens);
+        token_set_change(TOKENS_OF_EITHER, &l->lost, &tokens);
+        token_set_free(&tokens);
+        TRY(run_lists_store(&tables->runs, txn, l));
+    }
+    return OK;
 }
 
 /* --- The commit log has lost writes ----------------------------------------------------------- */

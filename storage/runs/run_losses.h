@@ -7,6 +7,7 @@
  *   a run       becomes void at the tokens, and its file is kept as a *hidden run*
  *   the level   is copied into a new hidden run and then emptied there (run_hiding.c). Until then
  *               the table's flushes write runs, and its sweeps and repairs wait
+ *   a memtable  is flushed at once, and what that flush has written is hidden in its last step
  *
  * store_close_holes() deletes the hidden runs, and store_unhide_some() merges them into the level.
  * Nothing is purged at their tokens meanwhile. */
@@ -32,6 +33,16 @@ void runs_count_loss(struct level_table *record, struct run_list *l,
  * to true if rows of a run were hidden. */
 err_t runs_end_writer(const struct store *s, const struct table *t, struct run_lists *runs,
                       struct level_writer *w, err_t err, bool *has_hidden) MUST_USE;
+
+/* Called when there are new holes. It notes the tables whose rows in memory must be hidden. */
+void runs_note_suspects(struct store *s);
+/* Appends the tables of the frozen memtable that may have to hide its rows, in a private form. */
+void runs_plan_suspects(struct store *s, struct buf *out);
+struct run_flush;
+/* Hides what the flush has written into holes that were made after its rows had arrived. It is
+ * called in the flush's last transaction, after its runs were listed. */
+err_t runs_hide_suspects(const struct run_flush *f, struct kv_txn *txn,
+                         struct catalogue *tables) MUST_USE;
 
 /* Notes durably that the next record of the log is a restore's, for store_note_lost_writes(). That
  * costs one transaction for each memtable. */

@@ -100,6 +100,8 @@ struct store_runs {
     bool has_judged_losses;
     /* The record of the log that runs_note_restored() has noted last since the start, or 0. */
     uint64_t restored_seq;
+    /* True while the active memtable has rows from before holes that may have covered them. */
+    bool must_flush_suspects;
     /* True if the last flush found no room for a run. */
     bool lacks_room;
     /* Rows that reads have passed because a deletion in another source covers them. */
@@ -205,6 +207,8 @@ struct run_flush {
     struct run_writer writer;
     struct memtable_walk walk;
     bool was_listed;
+    /* See runs_plan_suspects(). */
+    struct buf suspects;
 };
 /* True if the table's rows may be in runs, as far as its own properties and size go. */
 bool table_may_have_runs(const struct store *s, const struct table *t);

@@ -456,6 +456,51 @@ static void test_the_level_loses_purged_tombstones(void **state)
     }
 }
 
+/* The late writes are in the memtable when a sweep finds a lost run, when a walk finds a damaged
+ * piece, or when their own flush does. The node may crash before it has flushed them. */
+static void test_late_writes_in_memory(void **state)
+{
+    (void)state;
+    enum { IN_RUN, BY_A_WALK, BY_THE_FLUSH, WAYS };
+    for (int i = 0; i < 2 * WAYS; i++) {
+        int way = i / 2, crashes = i % 2;
+        struct bench *b = bench_new(RUNS_ALWAYS);
+        replicate(b);
+        ((struct table *)(uintptr_t)table_of(b))->options.tombstone_gc.mode = TOMBSTONE_GC_TIMEOUT;
+        put_run(b, 0, KEYS, 1);
+        delete_rows(b, 0, DELETED, 3);
+        node_flush(&b->node);
+        if (way != IN_RUN)
+            node_sweep(&b->node);
+        if (way == BY_THE_FLUSH)
+            b->node.runs.fan_in = 0;
+        put_rows(b, 0, DELETED, 2);
+        node_sync(&b->node);
+        if (way == IN_RUN)
+            assert_int_equal(unlink(run_path(b, "1-1.mdb")), 0);
+        else
+            assert_true(node_flip_byte(
+                &b->node, catalogue_record(&b->node.store->tables, table_of(b))->kv_slot, 400));
+        restart(b);
+        if (way == BY_A_WALK)
+            node_check(&b->node, table_of(b));
+        run_all_jobs(b);
+        if (crashes)
+            restart(b);
+        assert_int_equal(store_holes_are_new(b->node.store, b->node.now), way != BY_THE_FLUSH);
+        assert_true(way == BY_THE_FLUSH || store_flush_wanted(b->node.store, b->node.now));
+        node_flush(&b->node);
+        (void)store_holes_are_new(b->node.store, b->node.now);
+        put_run(b, 0, 1, 5);
+        run_all_jobs(b);
+        assert_true(store_has_holes(b->node.store, table_of(b)));
+        close_holes(b, false);
+        assert_rows(b, 0, 1, 5);
+        assert_rows(b, 1, DELETED, NO_ROW);
+        bench_free(b);
+    }
+}
+
 static void test_an_only_replica_hides_nothing(void **state)
 {
     (void)state;
@@ -596,6 +641,7 @@ int main(void)
         cmocka_unit_test(test_lost_writes_hide_replayed_rows),
         cmocka_unit_test(test_the_log_loses_a_restore),
         cmocka_unit_test(test_the_level_loses_purged_tombstones),
+        cmocka_unit_test(test_late_writes_in_memory),
         cmocka_unit_test(test_an_only_replica_hides_nothing),
         cmocka_unit_test(test_an_only_replica_of_another_keyspace),
         cmocka_unit_test(test_repair_waits_until_the_hole_is_made),
