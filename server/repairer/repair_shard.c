@@ -712,11 +712,23 @@ static bool is_flushed(const struct repair_shard *r, const struct repair_ask *a)
     return !a->with_others && !in_memory && s->file.writer == NULL;
 }
 
+static bool is_alone(void *view, const struct keyspace *ks)
+{
+    return view_is_only_replica(view, ks);
+}
+
+/* Judges earlier losses by what the node knows now. */
+static err_t hide_what_is_due(const struct shard *s)
+{
+    TRY(store_hide_after_lost_writes(s->store));
+    return store_hide_below_lost_runs(s->store, is_alone, s->host.coord.view);
+}
+
 static void flush(struct repair_shard *r, struct message_repair *m)
 {
     const struct repair_ask *a = m->ask;
     err_t err = check_sessionless(r, table_of(r, a), m);
-    if (err == OK && store_hide_after_lost_writes(r->shard->store) != OK)
+    if (err == OK && hide_what_is_due(r->shard) != OK)
         err = ERR_CORRUPT;
     if (err != OK)
         answer(r, m, err);
@@ -788,7 +800,7 @@ static void tick(struct part *p)
     if (r->shard->is_drained)
         return;
     /* This comes before new writes are flushed, as far as possible. The next turn tries again. */
-    [[maybe_unused]] err_t err = store_hide_after_lost_writes(r->shard->store);
+    [[maybe_unused]] err_t err = hide_what_is_due(r->shard);
     rebuild_tell(r->shard, &r->lacks);
 }
 

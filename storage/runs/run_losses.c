@@ -272,34 +272,33 @@ bool store_must_hide(struct store *s)
 
 /* The writer gives the record the fields that count damage, if it is from an old release. */
 static err_t hide_table(struct store *s, struct catalogue *tables, struct kv_txn *txn,
-                        const struct table *t)
+                        const struct table *t, const struct token_set *tokens)
 {
     struct level_table *record = catalogue_record(tables, t);
     if (record == NULL)
         return OK;
     struct table_merge m = {.rules = {.table = t, .buckets = table_buckets(t)}};
-    struct token_set all = token_set_of(TOKEN_MIN, TOKEN_MAX);
     struct run_list *l = run_lists_get(&tables->runs, record->kv_slot);
-    run_list_hide_level(l, &all);
+    run_list_hide_level(l, tokens);
     for (size_t i = 0; i < l->count; i++)
-        (void)run_list_hide_one(l, i, &all);
-    runs_count_loss(record, l, &all);
-    token_set_free(&all);
+        (void)run_list_hide_one(l, i, tokens);
+    runs_count_loss(record, l, tokens);
     TRY(run_lists_store(&tables->runs, txn, l));
     return table_merge_end(&m, txn, table_merge_begin(&m, s, txn, record));
 }
 
+/* rest: the new note of lost writes, or NULL. */
 static err_t hide_tables(struct store *s, const struct table *const *due, size_t count,
-                         struct bytes rest)
+                         const struct token_set *tokens, const struct buf *rest)
 {
     struct kv_txn *txn;
     struct catalogue tables = {0};
     store_reader_reset(s);
     TRY(store_write_begin(s, &txn));
     catalogue_copy(&tables, &s->tables);
-    err_t err = store_state_put_in(txn, bytes_str(lost_writes_key), rest);
+    err_t err = rest ? store_state_put_in(txn, bytes_str(lost_writes_key), buf_bytes(rest)) : OK;
     for (size_t i = 0; err == OK && i < count; i++)
-        err = hide_table(s, &tables, txn, due[i]);
+        err = hide_table(s, &tables, txn, due[i], tokens);
     catalogue_free(&tables);
     TRY(kv_write_end(txn, err));
     return store_tables_load(s);
@@ -314,10 +313,31 @@ err_t store_hide_after_lost_writes(struct store *s)
     if (store_is_busy(s))
         return ERR_BUSY;
     arena_init(&a, 0);
+    struct token_set all = token_set_of(TOKEN_MIN, TOKEN_MAX);
     err_t err = judge_lost_writes(s, &a, &due, &rest);
     if (err == OK)
-        err = hide_tables(s, (const void *)due.p, due.n / sizeof(struct table *), buf_bytes(&rest));
+        err = hide_tables(s, (const void *)due.p, due.n / sizeof(struct table *), &all, &rest);
+    token_set_free(&all);
     arena_free(&a);
+    return err;
+}
+
+/* --- Runs that were lost earlier -------------------------------------------------------------- */
+
+err_t store_hide_below_lost_runs(struct store *s, is_only_replica *is_alone, void *ctx)
+{
+    err_t err = OK;
+    for (size_t i = 0; s->holes_mark && err == OK && i < s->tables.runs.count; i++) {
+        const struct run_list *l = &s->tables.runs.items[i];
+        const struct table *t = l->lost.count ? store_table_of_runs(s, l) : NULL;
+        if (t == NULL || !loss_may_uncover(t, LOST_OF_RUN, ROWS_IN_LEVEL, false))
+            continue;
+        struct token_set open =
+            token_set_combine(TOKENS_OF_FIRST_ALONE, &l->lost, &l->hidden.tokens);
+        if (open.count && !is_alone(ctx, t->ks))
+            err = store_is_busy(s) ? ERR_BUSY : hide_tables(s, &t, 1, &open, NULL);
+        token_set_free(&open);
+    }
     return err;
 }
 

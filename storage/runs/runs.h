@@ -95,6 +95,9 @@ bool store_must_hide(struct store *s);
  * stay. ERR_BUSY: a job has its turn. */
 err_t store_hide_after_lost_writes(struct store *s) MUST_USE;
 
+/* Hides the rows below a lost run that were left visible, by release 0.2.4 or under another schema.
+ * No repair may read the store before. ERR_BUSY: a job has its turn. */
+err_t store_hide_below_lost_runs(struct store *s, is_only_replica *is_alone, void *ctx) MUST_USE;
 /* True if store_close_holes() would delete hidden rows. */
 bool store_has_hidden_rows(const struct store *s, const struct table *t);
 /* Returns where these may be. The caller frees the set. */

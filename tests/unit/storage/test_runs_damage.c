@@ -395,6 +395,29 @@ static void test_the_log_loses_a_restore(void **state)
     }
 }
 
+/* Release 0.2.4 leaves the same hole as a node that takes itself for the only replica. */
+static void test_a_run_was_lost_without_hiding(void **state)
+{
+    (void)state;
+    struct bench *b = lose_run(&(struct token){0});
+    size_t listed;
+    store_runs_tell_others(b->node.store, 1, says, &(bool){true});
+    run_all_jobs(b);
+    restart(b);
+    for (int is_alone = 1; is_alone >= 0; is_alone--) {
+        check_ok(store_hide_below_lost_runs(b->node.store, says, &(bool){is_alone}), NULL, "hide");
+        run_all_jobs(b);
+        assert_int_equal(list_entries(b, &listed), OK);
+        assert_int_equal(listed > 0, is_alone);
+    }
+    put_run(b, 20, 30, 5);
+    check_ok(store_hide_below_lost_runs(b->node.store, says, &(bool){false}), NULL, "hide");
+    close_holes(b, false);
+    assert_rows(b, 0, 20, NO_ROW);
+    assert_rows(b, 20, 30, 5);
+    bench_free(b);
+}
+
 enum { DELETED = 100 };
 
 /* The level has the tombstones of the first keys, and a run has rows that they cover. A piece of
@@ -640,6 +663,7 @@ int main(void)
         cmocka_unit_test(test_rows_that_arrived_after_the_last_repair),
         cmocka_unit_test(test_lost_writes_hide_replayed_rows),
         cmocka_unit_test(test_the_log_loses_a_restore),
+        cmocka_unit_test(test_a_run_was_lost_without_hiding),
         cmocka_unit_test(test_the_level_loses_purged_tombstones),
         cmocka_unit_test(test_late_writes_in_memory),
         cmocka_unit_test(test_an_only_replica_hides_nothing),
