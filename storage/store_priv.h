@@ -27,7 +27,8 @@ struct table_counters {
 #define STORE_COUNTER(name, ...) uint64_t name;
 #include "storage/table_counters.def"
         uint64_t damaged_reads;
-        bool refill_has_failed; /* see store_note_refill_failed() */
+        /* The table's incarnation plus 1, after store_note_refill_failed(). */
+        uint64_t failed_refill;
         /* The flushes below this number have rows from before the table's newest holes. */
         uint64_t suspect_flushes;
         /* How many stored blocks its last sweep or direct flush has changed. */

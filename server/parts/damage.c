@@ -23,12 +23,19 @@ static err_t note_promises(struct shard *s, const struct table *t)
     return store_state_put(s->store, bytes_str(DAMAGE_PROMISES_KEY), bytes_of(value, sizeof value));
 }
 
+/* True if no repair can close the table's holes. A member that is declared dead takes part in no
+ * repair, and the change that removes it waits for this node's rows. */
+static bool cannot_be_refilled(struct shard *s, const struct table *t)
+{
+    const struct view *v = s->host.coord.view;
+    return store_refill_has_failed(s->store, t) || view_is_only_replica(v, t->ks);
+}
+
 /* Hidden rows may be deleted ones, so they come back only if no repair can replace them. */
 static bool awaits_refill(struct shard *s, const struct table *t)
 {
     const struct view *v = s->host.coord.view;
-    if (!store_has_hidden_rows(s->store, t) || store_refill_has_failed(s->store, t) ||
-        view_is_only_replica(v, t->ks))
+    if (!store_has_hidden_rows(s->store, t) || cannot_be_refilled(s, t))
         return false;
     for (const struct member *m = v->members; m < v->members + v->members_count; m++)
         if (m->up && m != view_self(v))
@@ -186,7 +193,16 @@ static void drain(struct part *p)
 
 static void metrics(const struct part *p, struct shard_metrics *out)
 {
+    struct shard *s = of_part(p)->shard;
+    const struct table *t;
     out->own_entries_dropped = of_part(p)->dropped;
+    for (size_t i = 0;
+         store_has_holes(s->store, NULL) && (t = schema_next_table(s->host.schema, NULL, &i));) {
+        if (!store_has_holes(s->store, t) || table_is_local(t))
+            continue;
+        out->tables_undecided += cannot_be_refilled(s, t);
+        out->hiding_lacks_bytes += store_hiding_lacks_bytes(s->store, t);
+    }
 }
 
 static void free_part(struct part *p)

@@ -72,7 +72,7 @@ err_t store_close_holes(struct store *s, const struct table *table)
         return err;
     }
     TRY(kv_write_commit(txn));
-    table_counters_of(&s->counters, table->slot)->refill_has_failed = false;
+    table_counters_of(&s->counters, table->slot)->failed_refill = 0;
     err = store_tables_load(s);
     s->holes_changed = changed; /* those of other tables are as old as they were */
     /* Where a row's newest version is lost for good, an older one shows, whose entry may be

@@ -13,26 +13,40 @@ enum { UNHIDDEN_ROWS_MAX = 1024 };
 
 /* --- Hiding: the shard's side ----------------------------------------------------------------- */
 
+/* Returns the part of an amount of the level that is at its hidden tokens. */
+static uint64_t hidden_part(const struct run_list *l, uint64_t amount)
+{
+    struct token_set all = token_set_of(TOKEN_MIN, TOKEN_MAX);
+    struct run run = {.void_tokens =
+                          token_set_combine(TOKENS_OF_FIRST_ALONE, &all, &l->hidden.in_level)};
+    amount = run_live_part(&run, amount);
+    token_set_free(&all);
+    token_set_free(&run.void_tokens);
+    return amount;
+}
+
+uint64_t store_hiding_lacks_bytes(const struct store *s, const struct table *t)
+{
+    const struct run_list *l = catalogue_runs(&s->tables, t);
+    if (!run_list_is_hiding(l) || l->hidden.is_copied || s->options.room == NULL || s->runs.hiding)
+        return 0;
+    uint64_t needed = 2 * hidden_part(l, catalogue_record(&s->tables, t)->blocks.block_bytes);
+    uint64_t spare = room_spare_bytes(s->options.room);
+    return needed > spare ? needed - spare : 0;
+}
+
 bool runs_begin_hiding(struct store *s, const struct table *t, const struct run_list *l)
 {
     const struct level_table *record = catalogue_record(&s->tables, t);
-    struct token_set all = token_set_of(TOKEN_MIN, TOKEN_MAX);
-    struct run run = {.made_s = s->runs.wall_s, .content = *record};
-    run.void_tokens = token_set_combine(TOKENS_OF_FIRST_ALONE, &all, &l->hidden.in_level);
-    token_set_free(&all);
-    uint64_t bytes = run_live_part(&run, record->blocks.block_bytes);
-    if (!l->hidden.is_copied && s->options.room && room_spare_bytes(s->options.room) < 2 * bytes) {
-        token_set_free(&run.void_tokens);
+    if (store_hiding_lacks_bytes(s, t))
         return false;
-    }
     struct run_hiding *h = s->runs.hiding = xcalloc(1, sizeof *h);
     h->table_id = t->id;
     h->incarnation = t->incarnation;
     h->tokens = token_set_copy(&l->hidden.in_level);
     h->level = *record;
-    h->partitions = run_live_part(&run, level_table_entries(record)) + 1;
+    h->partitions = hidden_part(l, level_table_entries(record)) + 1;
     h->writer.run.first = h->writer.run.last = s->runs.next_number++;
-    token_set_free(&run.void_tokens);
     return true;
 }
 

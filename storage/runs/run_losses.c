@@ -358,11 +358,11 @@ bool store_has_hidden_rows(const struct store *s, const struct table *t)
 bool store_note_refill_failed(struct store *s, const struct table *t)
 {
     bool is_new = !store_refill_has_failed(s, t);
-    table_counters_of(&s->counters, t->slot)->refill_has_failed = true;
+    table_counters_of(&s->counters, t->slot)->failed_refill = t->incarnation + 1;
     return is_new;
 }
 
 bool store_refill_has_failed(struct store *s, const struct table *t)
 {
-    return table_counters_of(&s->counters, t->slot)->refill_has_failed;
+    return table_counters_of(&s->counters, t->slot)->failed_refill == t->incarnation + 1;
 }

@@ -98,12 +98,15 @@ err_t store_hide_after_lost_writes(struct store *s) MUST_USE;
 /* Hides the rows below a lost run that were left visible, by release 0.2.4 or under another schema.
  * No repair may read the store before. ERR_BUSY: a job has its turn. */
 err_t store_hide_below_lost_runs(struct store *s, is_only_replica *is_alone, void *ctx) MUST_USE;
+/* Returns how much more free disk space the copy of the table's hidden rows waits for, or 0. */
+uint64_t store_hiding_lacks_bytes(const struct store *s, const struct table *t);
+
 /* True if store_close_holes() would delete hidden rows. */
 bool store_has_hidden_rows(const struct store *s, const struct table *t);
 /* Returns where these may be. The caller frees the set. */
 struct token_set store_hidden_tokens(const struct store *s, const struct table *t);
-/* Notes that a repair could not refill them, because another replica is damaged there too. That is
- * kept until a restart, or until the holes are closed. Returns false if it was known. */
+/* Notes that a repair could not refill the holes, because another replica is damaged there too.
+ * That is kept until a restart, or until they are gone. Returns false if it was known. */
 bool store_note_refill_failed(struct store *s, const struct table *t);
 bool store_refill_has_failed(struct store *s, const struct table *t);
 /* Merges about a thousand hidden rows into the level. *more is false if there was nothing left; the

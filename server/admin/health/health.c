@@ -601,6 +601,19 @@ static void judge_rebuild(struct judge *j)
                           r->waits_for[0] ? "; " : "", r->waits_for),
              "The rebuild proceeds automatically while all replicas are up, and other replicas "
              "serve reads until it finishes. Check the disk (smartctl, kernel log)");
+    if (j->s->shards.hiding_lacks_bytes)
+        note(
+            j, HEALTH_ERROR, ITEM_shard_rebuilding,
+            json_sprintf("the repair of a damaged table waits for %llu MiB more of free disk space",
+                         (unsigned long long)(j->s->shards.hiding_lacks_bytes >> 20) + 1),
+            "Free that space (nodetool clearsnapshot), enlarge the disk, or replace the node. The "
+            "space is for a copy of the rows that the damaged part may have deleted");
+    if (j->s->shards.tables_undecided)
+        note(j, HEALTH_ERROR, ITEM_rows_lost,
+             json_string("damaged rows cannot be repaired, because their other replicas are "
+                         "missing or damaged too: reads of them fail (the server log lists them)"),
+             "Run nodetool scrub -s to continue with what this node has left. Rows that the "
+             "damaged part had deleted may reappear");
     if (j->s->shards.tables_lost)
         note(j, HEALTH_ERROR, ITEM_rows_lost,
              json_string("a damaged file held rows that have no replica on another node: reads of "

@@ -3,6 +3,7 @@
 #include "tests/unit/storage/runs_fixture.h"
 
 #include "storage/jobs/scrub.h"
+#include "storage/room.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -418,6 +419,31 @@ static void test_a_run_was_lost_without_hiding(void **state)
     bench_free(b);
 }
 
+/* Flushes go on meanwhile. */
+static void test_hiding_waits_for_room(void **state)
+{
+    (void)state;
+    enum { RUN_BYTES = KEYS * VALUE_BYTES };
+    struct disk_sim *disk = disk_sim_new();
+    struct bench *b = lose_run(&(struct token){0});
+    disk_sim_set_capacity(disk, 100 * RUN_BYTES);
+    struct room *room = node_add_room(&b->node, disk, 8 << 10, 0);
+    put_rows(b, 20, 30, 5);
+    disk_sim_set_capacity(disk, RUN_BYTES);
+    run_all_jobs(b);
+    node_flush(&b->node);
+    assert_true(store_hiding_lacks_bytes(b->node.store, table_of(b)) > 0);
+    disk_sim_set_capacity(disk, 100 * RUN_BYTES);
+    run_all_jobs(b);
+    assert_int_equal(store_hiding_lacks_bytes(b->node.store, table_of(b)), 0);
+    close_holes(b, false);
+    assert_rows(b, 0, 20, NO_ROW);
+    assert_rows(b, 20, 30, 5);
+    bench_free(b);
+    room_close(room);
+    disk_sim_free(disk);
+}
+
 enum { DELETED = 100 };
 
 /* The level has the tombstones of the first keys, and a run has rows that they cover. A piece of
@@ -664,6 +690,7 @@ int main(void)
         cmocka_unit_test(test_lost_writes_hide_replayed_rows),
         cmocka_unit_test(test_the_log_loses_a_restore),
         cmocka_unit_test(test_a_run_was_lost_without_hiding),
+        cmocka_unit_test(test_hiding_waits_for_room),
         cmocka_unit_test(test_the_level_loses_purged_tombstones),
         cmocka_unit_test(test_late_writes_in_memory),
         cmocka_unit_test(test_an_only_replica_hides_nothing),
