@@ -28,6 +28,9 @@ static err_t note_promises(struct shard *s, const struct table *t)
 static bool cannot_be_refilled(struct shard *s, const struct table *t)
 {
     const struct view *v = s->host.coord.view;
+    for (const struct member *m = v->members; m < v->members + v->members_count; m++)
+        if (m->is_dead)
+            return true;
     return store_refill_has_failed(s->store, t) || view_is_only_replica(v, t->ks);
 }
 

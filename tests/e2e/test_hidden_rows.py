@@ -1,10 +1,13 @@
 """A replica that loses a part of its files hides the rows that the part may have deleted, until
 undamaged replicas have refilled them or the operator decides."""
 
+import shutil
+
 import pytest
 
 import cqlwire
-from clusters import eventually
+from clusters import eventually, terminate
+from test_cluster_identity import health
 from test_erasure import wait_until_purgeable
 from test_lost_files import UNCOMPRESSED, flip, segments
 from test_nodetool import nodetool
@@ -40,6 +43,20 @@ def await_line(cluster, node, text):
     eventually(lambda: text in cluster.log_text(node), 120, text)
 
 
+def lose_newest_run(cluster, node, write):
+    """Leaves the node stopped, without the run that has these writes."""
+    kept = runs_of(cluster, node)
+    write()
+    flush([node])
+    cluster.stop(node)
+    [newest] = set(runs_of(cluster, node)) - set(kept)
+    newest.unlink()
+
+
+def await_advice(cluster, node):
+    eventually(lambda: 'scrub -s' in health(cluster, node).get('rows_lost', {}).get('action', ''))
+
+
 def check_each_replica(cluster, table):
     for node in cluster.nodes:
         eventually(lambda: table.check(cluster.wire(node)) is None)
@@ -73,6 +90,35 @@ def test_two_damaged_replicas_wait_for_the_operator(make_cluster):
     eventually(lambda: nodetool(c, 'repair', 'ks'))
     await_line(cluster, b, RESTORED)
     check_each_replica(cluster, table)
+
+
+def test_the_other_copy_of_a_hidden_write_is_replaced(make_cluster):
+    """The replacement waits for the hidden rows, and their refill for the replacement."""
+    cluster, table = filled(make_cluster, 3)
+    a, b, c = cluster.nodes
+    cluster.stop(c)
+    table.put(cluster.wire(a), [KEYS], 'QUORUM')
+    flush([a])
+    cluster.start(c)
+    cluster.sees(a, 'ks.t')
+    lose_newest_run(cluster, a, lambda: table.put(cluster.wire(a), [KEYS + 1], 'ALL'))
+    cluster.kill(b)
+    cluster.start(a)
+    data = cluster.directory / b / 'data'
+    shutil.rmtree(data)
+    data.mkdir()
+    shutil.copy(cluster.directory / a / 'data/internode.key', data)
+    with open(cluster.directory / b / 'helenus.yaml', 'a') as f:
+        f.write(f'replace_address_first_boot: {b}\n')
+    process = cluster.launch(b)
+    try:
+        await_line(cluster, b, 'whose only other copies may be on absent replicas')
+        await_advice(cluster, a)
+        nodetool(a, 'scrub', '-s', 'ks')
+        cluster.moved([a, c])
+        eventually(lambda: table.check(cluster.wire(b)) is None, 60)
+    finally:
+        terminate(process)
 
 
 def test_replicas_with_damage_at_different_tokens_refill_each_other(make_cluster):
