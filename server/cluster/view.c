@@ -437,7 +437,10 @@ bool view_is_only_replica(const struct view *v, const struct keyspace *ks)
     for (uint32_t i = 0; p && i < p->ring->tokens_count; i++) {
         uint16_t count;
         const uint16_t *nodes = placement_replicas(p, p->ring->tokens[i].token, &count);
-        if (count == 1 && nodes[0] == v->self)
+        /* Those that gain a range have nothing that is not from this node. */
+        uint32_t before = p->sets ? placement_sets(p, p->ring->tokens[i].token).before : 0;
+        if (p->sets ? __builtin_popcount(before) == 1 && nodes[__builtin_ctz(before)] == v->self
+                    : count == 1 && nodes[0] == v->self)
             return true;
     }
     return false;

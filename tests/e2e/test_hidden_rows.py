@@ -121,6 +121,27 @@ def test_the_other_copy_of_a_hidden_write_is_replaced(make_cluster):
         terminate(process)
 
 
+def test_new_replicas_do_not_refill_the_only_one(make_cluster):
+    cluster = make_cluster({'dc1': 2}, *SETTINGS)
+    a, b = cluster.nodes
+    table = Table(cluster.wire(a))
+    cluster.agree()
+    table.put(cluster.wire(a), range(KEYS))
+    flush([a])
+    lose_newest_run(cluster, a, lambda: table.change(cluster.wire(a)))
+    cluster.start(a)
+    await_advice(cluster, a)
+    eventually(lambda: cluster.wire(b).query(
+        "ALTER KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}"))
+    await_line(cluster, b, 'whose only other copies may be on absent replicas')
+    cluster.stop(a)
+    cluster.start(a)
+    await_advice(cluster, a)
+    assert RESTORED not in cluster.log_text(a)
+    nodetool(a, 'scrub', '-s', 'ks')
+    cluster.moved()
+
+
 def test_replicas_with_damage_at_different_tokens_refill_each_other(make_cluster):
     cluster, table = filled(make_cluster, 2)
     wire = cluster.wire(cluster.nodes[0])
