@@ -35,7 +35,7 @@ enum repair_ask_kind {
     ASK_TAKE,     /* write the items of the shard's tokens */
     ASK_HEAL,     /* store_heal() */
     ASK_REPAIRED, /* record the fact durably, horizons_repaired() */
-    ASK_DAMAGE,   /* the request of wire.h: each shard adds a pair */
+    ASK_DAMAGE,   /* the request of wire.h: each shard adds its sets */
     ASK_RELEASE,  /* horizons_release() */
     ASK_FLOORS,   /* these three are the requests of wire.h: see server/paxos/settler.h */
     ASK_SETTLE,

@@ -136,6 +136,7 @@ void repair_session_free(struct repair_session *s)
     buf_free(&s->floors_sent);
     for (size_t i = 0; i < s->parts_count; i++) {
         token_set_free(&s->parts[i].lost);
+        token_set_free(&s->parts[i].holes);
         token_set_free(&s->parts[i].hidden);
     }
     free(s->slots);
@@ -286,11 +287,12 @@ static bool may_refill(const struct repair_session *s)
 static err_t take_damage(struct part *p, struct bytes body)
 {
     struct cur c = cur_of(body);
+    struct token_set *const sets[] = {&p->lost, &p->holes, &p->hidden};
     while (cur_ok(&c) && !cur_at_end(&c))
-        for (int is_hidden = 0; is_hidden < 2; is_hidden++) {
+        for (size_t i = 0; i < sizeof sets / sizeof *sets; i++) {
             struct token_set tokens = {0};
             token_set_read(&c, &tokens);
-            token_set_change(TOKENS_OF_EITHER, is_hidden ? &p->hidden : &p->lost, &tokens);
+            token_set_change(TOKENS_OF_EITHER, sets[i], &tokens);
             token_set_free(&tokens);
         }
     return cur_ok(&c) ? OK : ERR_CORRUPT;
@@ -306,11 +308,25 @@ static bool lacks_any(const struct repair_session *s, size_t part, const struct 
     return any;
 }
 
+/* Holes at tokens that all replicas lack are kept like hidden rows. Otherwise the replicas would
+ * close each other's holes, and answer that the lost rows do not exist. */
+static void keep_common_holes(struct repair_session *s)
+{
+    if (s->parts_count < 2 || s->o.table->ks->is_system || table_is_rounds(s->o.table))
+        return;
+    for (struct part *p = s->parts; p < s->parts + s->parts_count; p++) {
+        for (size_t i = 0; i < s->parts_count; i++)
+            token_set_change(TOKENS_OF_BOTH, &p->holes, &s->parts[i].lost);
+        token_set_change(TOKENS_OF_EITHER, &p->hidden, &p->holes);
+    }
+}
+
 /* Leaves `hidden` only to the participants that cannot be refilled. True if there is one. */
 static bool refill_fails(struct repair_session *s)
 {
     struct token_set ranges = {0};
     bool any = false;
+    keep_common_holes(s);
     for (size_t i = 0; i < s->o.ranges_count; i++)
         token_set_add(&ranges, s->o.ranges[i].after, s->o.ranges[i].to);
     for (size_t i = 0; i < s->parts_count; i++) {
@@ -333,7 +349,7 @@ static void fail_refill(struct repair_session *s)
     while (s->parts[part].hidden.count == 0)
         part++;
     repair_session_fail(s, part, ERR_CORRUPT,
-                        "hides rows in a range in which another replica is damaged too, and needs "
+                        "is damaged in a range in which another replica is damaged too, and needs "
                         "'nodetool scrub -s'; this was found");
 }
 

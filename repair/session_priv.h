@@ -76,10 +76,11 @@ struct part {
     bool wrote;     /* since its last flush */
     uint64_t round; /* of its last flush that was answered */
     int64_t horizon_s, frozen_s;
-    int64_t clock_s;               /* in its last reply to FLOORS */
-    bool lacks;                    /* it has lost rows of the ranges */
-    bool is_full;                  /* it gets no more rows: see spares_full */
-    struct token_set lost, hidden; /* its reply to DAMAGE */
+    int64_t clock_s; /* in its last reply to FLOORS */
+    bool lacks;      /* it has lost rows of the ranges */
+    bool is_full;    /* it gets no more rows: see spares_full */
+    /* Its reply to DAMAGE. */
+    struct token_set lost, holes, hidden;
 };
 
 struct spans {

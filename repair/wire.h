@@ -47,9 +47,9 @@
  *
  * With the feature HIDDEN_ROWS, if a participant lacks rows:
  *
- *   DAMAGE   has_failed u8 → pairs of sets of tokens (token_set_put()): where it lacks rows, and
- *            where it hides rows (storage/runs/run_losses.h). has_failed: the session has found
- *            that it cannot refill these
+ *   DAMAGE   has_failed u8 → three sets of tokens for each shard (token_set_put()): where it lacks
+ *            rows, has holes, and hides rows (storage/runs/run_losses.h). has_failed: the session
+ *            has found that it cannot refill these
  *
  * To compare recent writes first. `since` is a positive timestamp, as a varint:
  *

@@ -194,8 +194,8 @@ static void say_refill_failed(struct shard *s, const struct table *t)
     struct buf b = {0};
     buf_printf(&b,
                "shard %u: %.*s.%.*s cannot be restored, because another replica is damaged in the "
-               "same range. The rows that the damaged part may have deleted are hidden, and reads "
-               "of them fail. 'nodetool scrub -s' makes them visible again",
+               "same range. Reads of it fail. 'nodetool scrub -s' gives up the damaged rows, and "
+               "shows those that they may have deleted",
                s->id, BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
     shard_say(s, true, &b);
 }
@@ -204,18 +204,19 @@ err_t rebuild_tell_damage(struct shard *s, const struct table *t, bool has_faile
 {
     if (t == NULL)
         return ERR_NOT_FOUND;
-    struct token_set lost = {0}, hidden = store_hidden_tokens(s->store, t);
-    if (store_lacks(s->store, t)) {
-        token_set_add(&lost, TOKEN_MIN, TOKEN_MAX);
-    } else if (store_has_holes(s->store, t)) {
+    struct token_set all = token_set_of(TOKEN_MIN, TOKEN_MAX), holes = {0};
+    struct token_set hidden = store_hidden_tokens(s->store, t);
+    if (store_has_holes(s->store, t)) {
         struct store_holes h = store_holes(s->store, t);
-        token_set_add(&lost, token_before(h.from), h.to);
+        token_set_add(&holes, token_before(h.from), h.to);
     }
-    token_set_put(out, &lost);
+    token_set_put(out, store_lacks(s->store, t) ? &all : &holes);
+    token_set_put(out, &holes);
     token_set_put(out, &hidden);
-    if (has_failed && hidden.count && store_note_refill_failed(s->store, t))
+    if (has_failed && holes.count && store_note_refill_failed(s->store, t))
         say_refill_failed(s, t);
-    token_set_free(&lost);
+    token_set_free(&all);
+    token_set_free(&holes);
     token_set_free(&hidden);
     return OK;
 }

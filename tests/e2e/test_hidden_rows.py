@@ -142,6 +142,27 @@ def test_new_replicas_do_not_refill_the_only_one(make_cluster):
     cluster.moved()
 
 
+def test_holes_on_all_replicas_wait_for_the_operator(make_cluster):
+    cluster, table = filled(make_cluster, 2)
+    cluster.stop()
+    for node in cluster.nodes:
+        level = cluster.directory / node / 'data/shards/000/data.mdb'
+        flip(level, level.read_bytes().index(table.rows[7][100:120]))
+    a, b = cluster.nodes
+    cluster.start(a)
+    nodetool(a, 'scrub', 'ks', status=2)
+    cluster.stop(a)
+    cluster.start(b)
+    nodetool(b, 'scrub', 'ks', status=2)
+    cluster.start(a)
+    for node in a, b:
+        await_advice(cluster, node)
+        assert RESTORED not in cluster.log_text(node)
+    nodetool(a, 'scrub', '-s', 'ks')
+    eventually(lambda: nodetool(b, 'repair', 'ks'))
+    await_line(cluster, b, RESTORED)
+
+
 def test_replicas_with_damage_at_different_tokens_refill_each_other(make_cluster):
     cluster, table = filled(make_cluster, 2)
     wire = cluster.wire(cluster.nodes[0])
