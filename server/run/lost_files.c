@@ -81,27 +81,15 @@ static bool has_peers(const struct lost_log *x)
     return x->view->members_count > 1;
 }
 
-/* store_discard() goes by replication factors, which may ask for more nodes than there are. */
-static bool can_discard(const struct view *v)
-{
-    const struct keyspace *ks;
-    for (size_t i = 0; (ks = schema_next_keyspace(v->schema, &i));)
-        if (replication_factor_total(&ks->replication) > 1 && view_is_only_replica(v, ks))
-            return false;
-    return true;
-}
-
 static bool is_alone(void *view, const struct keyspace *ks)
 {
     return view_is_only_replica(view, ks);
 }
 
-/* A file that has gone back in time may hold rows whose tombstones the others have purged, so its
- * rows go. Otherwise the store hides those that the lost writes may have deleted. */
+/* The store hides the rows that the lost writes may have deleted. A file that has gone back in time
+ * has lost flushes, too. */
 static err_t begin_rebuild(const struct lost_log *x, struct store *s, bool file_is_older)
 {
-    if (file_is_older && can_discard(x->view))
-        return store_discard(s, wall_s(x->now.wall));
     TRY(store_begin_rebuild(s, wall_s(x->now.wall)));
     return store_note_lost_writes(s, x->view->schema, file_is_older ? LOST_OF_RUN : LOST_OF_LOG,
                                   is_alone, (void *)x->view);

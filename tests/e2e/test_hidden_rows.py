@@ -163,6 +163,34 @@ def test_holes_on_all_replicas_wait_for_the_operator(make_cluster):
     await_line(cluster, b, RESTORED)
 
 
+def test_older_files_keep_their_rows_until_a_refill(make_cluster, tmp_path):
+    cluster, table = filled(make_cluster, 2)
+    levels = {n: cluster.directory / n / 'data/shards/000/data.mdb' for n in cluster.nodes}
+    cluster.stop()
+    for node, level in levels.items():
+        shutil.copy(level, tmp_path / node)
+    for _ in range(2):
+        cluster.start()
+        eventually(lambda: cluster.wire(cluster.nodes[0]).query(
+            f'DELETE FROM ks.t WHERE k = {KEYS}', cl='ALL'))
+        cluster.stop()
+    for node, level in levels.items():
+        for path in segments(cluster.directory / node / 'data')[:-1]:
+            path.unlink()
+        shutil.copy(tmp_path / node, level)
+    processes = [cluster.launch(node) for node in cluster.nodes]
+    try:
+        for node in cluster.nodes:
+            await_line(cluster, node, STUCK)
+        for node in cluster.nodes:
+            nodetool(node, 'scrub', '-s', 'ks')
+        eventually(lambda: nodetool(cluster.nodes[0], 'repair', 'ks'))
+        check_each_replica(cluster, table)
+    finally:
+        for process in processes:
+            terminate(process)
+
+
 def test_replicas_with_damage_at_different_tokens_refill_each_other(make_cluster):
     cluster, table = filled(make_cluster, 2)
     wire = cluster.wire(cluster.nodes[0])
