@@ -284,6 +284,17 @@ static bool may_refill(const struct repair_session *s)
     return false;
 }
 
+/* A range that moves must not count a replica as whole whose damage the session itself has met. */
+static void note_late_damage(struct repair_session *s)
+{
+    for (struct part *p = s->parts; p < s->parts + s->parts_count; p++)
+        for (size_t i = 0; i < s->o.ranges_count; i++) {
+            struct token_span next;
+            p->lacks |= token_set_next(&p->holes, s->o.ranges[i].after, &next) &&
+                        next.after.value < s->o.ranges[i].to.value;
+        }
+}
+
 static err_t take_damage(struct part *p, struct bytes body)
 {
     struct cur c = cur_of(body);
@@ -362,7 +373,7 @@ static bool takes_part(const struct repair_session *s, const struct part *p, enu
     if (phase == PHASE_FLUSH_ROWS)
         return p->wrote;
     if (phase == PHASE_DAMAGE)
-        return may_refill(s) && !(s->o.without_damage >> (p - s->parts) & 1);
+        return (may_refill(s) || s->o.hands_over) && !(s->o.without_damage >> (p - s->parts) & 1);
     if (phase == PHASE_REFILL_FAILED)
         return p->hidden.count > 0;
     return phase != PHASE_TABLES || s->o.others_count > 0;
@@ -693,7 +704,9 @@ void repair_session_advance(struct repair_session *s)
         check_or_end(s);
         break;
     case PHASE_DAMAGE:
-        repair_session_begin_phase(s, refill_fails(s) ? PHASE_REFILL_FAILED : PHASE_END);
+        note_late_damage(s);
+        repair_session_begin_phase(s, may_refill(s) && refill_fails(s) ? PHASE_REFILL_FAILED
+                                                                       : PHASE_END);
         break;
     case PHASE_REFILL_FAILED: fail_refill(s); break;
     case PHASE_SETTLE: repair_session_begin_phase(s, PHASE_CONFIRM); break;

@@ -85,6 +85,9 @@ struct repair_session_options {
     /* A participant that refuses rows for want of space only gives; the outcome names it. Not with
      * all_replicas. */
     bool spares_full;
+    /* The replicas of the ranges change, so the outcome also names those that were found to lack
+     * rows during the session. */
+    bool hands_over;
     bool incremental; /* skip leaves unchanged since they were last repaired in agreement */
     /* All replicas take part and no range moves, so the floors may rise. They stay floor_age_s
      * behind the slowest clock. */

@@ -333,6 +333,7 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
         .full = !o->incremental,
         .incremental = o->incremental,
         .spares_full = command_move(c) == MOVE_SYNC,
+        .hands_over = command_move(c) == MOVE_SYNC,
         .receiver = {r->shard->node->topology.shards, r->shard->node->topology.ignore_msb},
         .leaf_entries = leaf_entries(r->shard, plan->tables[table]),
         .memory_max = command_session_memory(c, group),

@@ -4,6 +4,7 @@
 #include "cql/data/reconcile.h"
 #include "cql/schema/change.h"
 #include "storage/level/entry_times.h"
+#include "storage/token_map.h"
 #include "tests/unit/data/mutation_result.h"
 
 #include <setjmp.h>
@@ -731,6 +732,14 @@ static void ask(struct cluster *w, struct cluster_replica *r, const struct repai
             r->frozen_fact_s = ask->frozen_s;
         break;
     case ASK_RELEASE: r->holds = 0; break;
+    case ASK_DAMAGE: {
+        struct token_set hole = token_set_of((struct token){0}, (struct token){r->has_late_hole});
+        for (int i = 0; i < 3; i++)
+            token_set_put(bytes, &hole);
+        token_set_free(&hole);
+        a->bytes = buf_bytes(bytes);
+        break;
+    }
     default: fail_msg("an ask of kind %d takes long", ask->kind);
     }
 }

@@ -27,6 +27,7 @@ struct cluster_damage {
 struct cluster_replica {
     uint16_t member;
     bool down, has_full_disk; /* that refuses the record of a repair */
+    bool has_late_hole;       /* it tells of that only at the end of a session */
     struct repair_replica *machine;
     struct cluster_partition *parts;
     size_t count, cap;

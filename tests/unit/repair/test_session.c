@@ -33,6 +33,21 @@ static void expect_quiet(struct cluster *w)
     assert_int_equal(out.progress.bytes_moved, 0);
 }
 
+static void a_handover_names_who_has_met_damage(void **state)
+{
+    (void)state;
+    struct cluster w;
+    cluster_init(&w, 1, 3);
+    struct repair_session_options o = cluster_options(&w);
+    o.all_replicas = false;
+    o.hands_over = true;
+    w.replicas[1].has_late_hole = true;
+    struct repair_outcome out = cluster_repair(&w, &o);
+    assert_int_equal(out.err, OK);
+    assert_int_equal(out.lacking, 1 << 1);
+    cluster_free(&w);
+}
+
 static void replicas_become_equal_and_a_second_session_moves_nothing(void **state)
 {
     (void)state;
@@ -845,6 +860,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(replicas_become_equal_and_a_second_session_moves_nothing),
+        cmocka_unit_test(a_handover_names_who_has_met_damage),
         cmocka_unit_test(a_record_that_is_refused_fails_the_session),
         cmocka_unit_test(little_memory_and_large_rows_are_enough),
         cmocka_unit_test(a_participant_that_dies_is_named_and_nothing_is_lost),
