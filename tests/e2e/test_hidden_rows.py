@@ -249,3 +249,39 @@ def test_a_damaged_log_brings_no_deleted_row_back(make_cluster, is_altered_later
     cluster.start(b)
     await_line(cluster, c, RESTORED)
     check_each_replica(cluster, table)
+
+
+DELETIONS = ('UPDATE ks.t SET n = null WHERE k = 1', 'UPDATE ks.t SET m = {2: 2} WHERE k = 2',
+             'DELETE m[1] FROM ks.t WHERE k = 3', 'DELETE FROM ks.t WHERE k = 4')
+
+
+@pytest.mark.parametrize('way', ['write', 'read', 'repair'])
+def test_no_kind_of_deletion_is_undone(make_cluster, way):
+    """The deletions reach the damaged replica in that way."""
+    cluster, _ = filled(make_cluster, 2)
+    a, b = cluster.nodes
+    wire = cluster.wire(a)
+    wire.query('ALTER TABLE ks.t ADD m map<int, int>')
+    cluster.agree()
+    wire.query('UPDATE ks.t SET m = {1: 1} WHERE k IN (2, 3)', cl='ALL')
+    flush(cluster.nodes)
+    select = 'SELECT k, n, m FROM ks.t WHERE k IN (1, 2, 3, 4)'
+
+    def delete():
+        if way != 'write':
+            cluster.stop(b)
+        for statement in DELETIONS:
+            wire.query(statement, cl='ALL' if way == 'write' else 'ONE')
+        if way != 'write':
+            cluster.start(b)
+            eventually(lambda: nodetool(a, 'repair', 'ks') if way == 'repair'
+                       else wire.query(select, cl='ALL'))
+        wire.query(f'ALTER TABLE ks.t {IMMEDIATE}')
+        cluster.agree()
+    lose_newest_run(cluster, b, delete)
+    wanted = eventually(lambda: wire.query(select).rows)
+    wait_until_purgeable()
+    nodetool(a, 'garbagecollect')
+    cluster.start(b)
+    await_line(cluster, b, RESTORED)
+    assert len(wanted) == 3 and wire.query(select, cl='ALL').rows == wanted
