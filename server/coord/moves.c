@@ -113,6 +113,8 @@ bool moves_may_sync(const struct keyspace *ks, const struct replicas *all, uint3
         return false;
     if (ks->is_system)
         return true;
+    if (absent == 0 && (all->after & ~lacking) == 0)
+        return false;
     struct replicas before = *all;
     before.after = before.before;
     before.next_replication = before.replication;

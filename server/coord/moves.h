@@ -57,7 +57,8 @@ bool moves_may_pass_over(const struct view *both, const member_number *members, 
  * that was acknowledged is missed: all that gain or leave it and are neither declared dead nor
  * passed over take part, and the absent are no quorum. Those of `lacking` take part too, and get
  * what they lack, but what only they had counts as absent: each write of before was on a quorum of
- * the replicas before. */
+ * the replicas before. If only such replicas stay, they must be refilled first, because nobody can
+ * refill them afterwards. That takes all replicas, so it is not waited for if one is absent. */
 bool moves_may_sync(const struct keyspace *ks, const struct replicas *all, uint32_t present,
                     uint32_t lacking);
 /* True if it is enough that those of `full`, which are present, give what they have and take

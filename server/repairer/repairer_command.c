@@ -608,7 +608,8 @@ void command_session_over(struct command *c, struct repair_run *x,
         err = ERR_UNAVAILABLE;
         why = outcome->full
                   ? "A replica that needs rows has no space left on its disk"
-                  : "A replica has lost rows whose only other copies may be on absent replicas";
+                  : "A replica has lost rows whose only other copies may be on absent or leaving "
+                    "replicas";
     }
     if (err == OK && c->options.paxos_only && outcome->lacking && !c->automatic) {
         err = ERR_UNAVAILABLE;

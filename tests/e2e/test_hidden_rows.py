@@ -2,6 +2,7 @@
 undamaged replicas have refilled them or the operator decides."""
 
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -20,10 +21,10 @@ SETTINGS = ('shards=1', 'sorted_runs_from_size=0MiB', 'auto_repair.enabled=false
 RESTORED, STUCK = 'were restored from other replicas', 'another replica is damaged in the same'
 
 
-def filled(make_cluster, nodes, options=''):
-    cluster = make_cluster({'dc1': nodes}, *SETTINGS)
+def filled(make_cluster, nodes, options='', factor=None, settings=()):
+    cluster = make_cluster({'dc1': nodes}, *SETTINGS, *settings)
     wire = cluster.wire(cluster.nodes[0])
-    table = Table(wire, nodes, options)
+    table = Table(wire, factor or nodes, options)
     cluster.agree()
     table.put(wire, range(KEYS // 2), 'ALL')
     flush(cluster.nodes)
@@ -112,7 +113,7 @@ def test_the_other_copy_of_a_hidden_write_is_replaced(make_cluster):
         f.write(f'replace_address_first_boot: {b}\n')
     process = cluster.launch(b)
     try:
-        await_line(cluster, b, 'whose only other copies may be on absent replicas')
+        await_line(cluster, b, 'whose only other copies may be on absent')
         await_advice(cluster, a)
         nodetool(a, 'scrub', '-s', 'ks')
         cluster.moved([a, c])
@@ -133,7 +134,7 @@ def test_new_replicas_do_not_refill_the_only_one(make_cluster):
     await_advice(cluster, a)
     eventually(lambda: cluster.wire(b).query(
         "ALTER KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}"))
-    await_line(cluster, b, 'whose only other copies may be on absent replicas')
+    await_line(cluster, b, 'whose only other copies may be on absent')
     cluster.stop(a)
     cluster.start(a)
     await_advice(cluster, a)
@@ -255,7 +256,7 @@ DELETIONS = ('UPDATE ks.t SET n = null WHERE k = 1', 'UPDATE ks.t SET m = {2: 2}
              'DELETE m[1] FROM ks.t WHERE k = 3', 'DELETE FROM ks.t WHERE k = 4')
 
 
-@pytest.mark.parametrize('way', ['write', 'read', 'repair'])
+@pytest.mark.parametrize('way', ['write', 'hint', 'read', 'repair'])
 def test_no_kind_of_deletion_is_undone(make_cluster, way):
     """The deletions reach the damaged replica in that way."""
     cluster, _ = filled(make_cluster, 2)
@@ -268,14 +269,19 @@ def test_no_kind_of_deletion_is_undone(make_cluster, way):
     select = 'SELECT k, n, m FROM ks.t WHERE k IN (1, 2, 3, 4)'
 
     def delete():
+        if way == 'hint':
+            nodetool(a, 'enablehandoff')
         if way != 'write':
             cluster.stop(b)
         for statement in DELETIONS:
             wire.query(statement, cl='ALL' if way == 'write' else 'ONE')
         if way != 'write':
             cluster.start(b)
-            eventually(lambda: nodetool(a, 'repair', 'ks') if way == 'repair'
-                       else wire.query(select, cl='ALL'))
+            if way == 'repair':
+                eventually(lambda: nodetool(a, 'repair', 'ks'))
+            elif way == 'read':
+                eventually(lambda: wire.query(select, cl='ALL'))
+            eventually(lambda: cluster.wire(b).query(select).rows == wire.query(select).rows)
         wire.query(f'ALTER TABLE ks.t {IMMEDIATE}')
         cluster.agree()
     lose_newest_run(cluster, b, delete)
@@ -285,3 +291,67 @@ def test_no_kind_of_deletion_is_undone(make_cluster, way):
     cluster.start(b)
     await_line(cluster, b, RESTORED)
     assert len(wanted) == 3 and wire.query(select, cl='ALL').rows == wanted
+
+
+@pytest.mark.parametrize('change', ['decommission', 'join', 'move', 'lowering'])
+def test_a_change_of_replicas_spreads_no_hidden_row(make_cluster, change):
+    """The refill needs a node that is down, and races with the change when that is back."""
+    cluster, table = filled(make_cluster, 3, IMMEDIATE, 2, ['num_tokens=1'])
+    a, b, c = cluster.nodes
+    table.put(cluster.wire(a), range(KEYS // 2, 2 * KEYS), 'ALL')
+    flush(cluster.nodes)
+    lose_newest_run(cluster, c, lambda: table.change(cluster.wire(a), 'ALL'))
+    wait_until_purgeable()
+    for node in a, b:
+        nodetool(node, 'garbagecollect')
+    cluster.stop(b)
+    cluster.start(c)
+    await_line(cluster, c, 'are damaged, and reads of them fail')
+    told = len(cluster.log_text(a))
+    with ThreadPoolExecutor() as pool:
+        if change == 'decommission':
+            done = pool.submit(cluster.decommission, c)
+        elif change == 'join':
+            done = pool.submit(cluster.add, 'dc1:1')
+        elif change == 'move':
+            done = pool.submit(nodetool, c, 'move', '12345')
+        else:
+            done = pool.submit(eventually, lambda: cluster.wire(a).query(
+                "ALTER KEYSPACE ks WITH replication = "
+                "{'class': 'SimpleStrategy', 'replication_factor': 1}"))
+        try:
+            eventually(lambda: done.done() or 'pending ranges' in cluster.log_text(a)[told:])
+        finally:
+            cluster.start(b)
+        done.result()
+    cluster.moved()
+    eventually(lambda: nodetool(a, 'repair', 'ks'))
+    check_each_replica(cluster, table)
+
+
+def test_a_counter_leader_with_hidden_rows_loses_no_update(make_cluster):
+    """Its hidden cells have older clocks than those that the others have of it."""
+    cluster, table = filled(make_cluster, 3)
+    a, b, c = cluster.nodes
+    cluster.wire(a).query('CREATE TABLE ks.c (k blob PRIMARY KEY, n counter)')
+    cluster.agree()
+    keys = list(table.rows.values())  # large enough for the table to get runs
+
+    def add(cl, count=5):
+        wire = cluster.wire(c)
+        for k in keys[:count]:
+            wire.query(f'UPDATE ks.c SET n = n + 1 WHERE k = 0x{k.hex()}', cl=cl)
+    add('ALL', len(keys))
+    flush(cluster.nodes)
+    lose_newest_run(cluster, c, lambda: [add('ALL') for _ in range(3)])
+    cluster.stop(b)
+    cluster.start(c)
+    await_line(cluster, c, 'are damaged, and reads of them fail')
+    eventually(lambda: len(nodetool(c, 'status').split('\nUN ')) == 3)
+    add('QUORUM')
+    cluster.start(b)
+    await_line(cluster, c, RESTORED)
+    cluster.sees(c, 'ks.t')
+    add('ALL')
+    rows = cluster.wire(a).query('SELECT n FROM ks.c', cl='ALL').rows
+    assert sorted(int.from_bytes(n) for n, in rows) == [1] * (len(keys) - 5) + [6] * 5

@@ -83,6 +83,22 @@ static void test_lost_only_copies(void **state)
     cluster_free(&c);
 }
 
+static void test_the_last_replica_is_refilled_first(void **state)
+{
+    (void)state;
+    struct cluster c;
+    struct replicas all;
+    struct replication one = {.class = REPLICATION_SIMPLE, .factor = 1};
+    cluster_init(&c, "dc1/r1 dc1/r1 dc1/r1", "SimpleStrategy replication_factor 3");
+    cluster_set_up(&c, 007);
+    replicas_of(&c.env, c.table->ks, (struct token){500}, &all);
+    all.next_replication = &one;
+    for (all.after = 1; all.after < 7; all.after++)
+        for (uint32_t lacking = 1; lacking < 7; lacking <<= 1)
+            assert_int_equal(moves_may_sync(c.table->ks, &all, 007, lacking), all.after != lacking);
+    cluster_free(&c);
+}
+
 /* Of two replicas one is dead: the other one will do. */
 static void test_one_of_two_is_dead(void **state)
 {
@@ -193,6 +209,7 @@ int main(void)
         cmocka_unit_test(test_lacking),
         cmocka_unit_test(test_lacking_beside_dead),
         cmocka_unit_test(test_lost_only_copies),
+        cmocka_unit_test(test_the_last_replica_is_refilled_first),
         cmocka_unit_test(test_one_of_two_is_dead),
         cmocka_unit_test(test_passed_over),
         cmocka_unit_test(test_fewer_and_dead),
