@@ -37,8 +37,10 @@ set(CMAKE_C_FLAGS_DEBUG "-O1 -g${HELENUS_DEBUG_INFO}")
 # 60 % of the compiler's time; what is measured and installed is RelWithDebInfo.
 set(CMAKE_C_FLAGS_CHECK "-O1 -g${HELENUS_DEBUG_INFO}")
 
+# A profile names its source files. ccache would make their paths relative when it is made, but not
+# when it is used.
 find_program(CCACHE ccache)
-if(CCACHE AND NOT CMAKE_C_COMPILER_LAUNCHER)
+if(CCACHE AND NOT CMAKE_C_COMPILER_LAUNCHER AND NOT HELENUS_PROFILE)
     # DEPEND: a file that is not cached yet is preprocessed once, not twice.
     # BASEDIR, NOHASHDIR: clones in different folders share the cache.
     set(CMAKE_C_COMPILER_LAUNCHER
