@@ -144,7 +144,7 @@ simulate(sim_large rest --large 20 --seeds 2)
 helenus_test(sim_deletion_pairs sim TIER rest FIRST NEEDS helenus-sim
     COMMAND ${sim} --deletions --all-pairs --seed 1 --seeds 288)
 helenus_test(sim_plants sim TIER rest FIRST NEEDS helenus-sim
-    COMMAND ${script}/plants.py ${sim} --jobs 1 --tier rest)
+    COMMAND ${script}/plants.py ${sim} --jobs ${cores} --tier rest)
 
 # at_length(<name> <seconds> <word>...)
 function(at_length name seconds)
