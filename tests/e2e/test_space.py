@@ -54,6 +54,10 @@ def fill_up(disk):
     assert full.value.errno == errno.ENOSPC
 
 
+def reserve_bytes(node):
+    return sum(share.stat().st_size for share in (node.directory / 'reserve').iterdir())
+
+
 def start(node):
     c = node.start().connect()
     c.query(KEYSPACE % 1)
@@ -142,7 +146,18 @@ def test_indexes_on_a_full_disk(mount, make_node):
     for size in 200, 201:
         write_all(c, 'small', range(1500), size)
     nodetool(node, 'flush')
-    clusters.eventually(lambda: fill_up(node.directory) or item(node, 'disk_full'), 60, 'full')
+    whole = reserve_bytes(node)
+
+    def is_full_beside_the_reserve():
+        """The filler takes what a job has borrowed at that moment, and has to give it back."""
+        filler = node.directory / 'filler'
+        fill_up(node.directory)
+        if lent := max(0, whole - reserve_bytes(node)):
+            os.truncate(filler, filler.stat().st_size - lent)
+            clusters.eventually(lambda: reserve_bytes(node) >= whole, 60, 'the reserve')
+        return not lent and item(node, 'disk_full')
+
+    clusters.eventually(is_full_beside_the_reserve, 60, 'full')
     nodetool(node, 'garbagecollect')
     c.query('CREATE INDEX ON ks.big (v)')
     (value,), = c.query('SELECT v FROM ks.big WHERE k = 7').rows
