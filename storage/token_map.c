@@ -55,6 +55,15 @@ bool token_set_has(const struct token_set *s, struct token t)
            span.after.value < t.value;
 }
 
+bool token_sets_overlap(const struct token_set *a, const struct token_set *b)
+{
+    struct token_span next;
+    for (size_t i = 0; b && i < a->count; i++)
+        if (token_set_next(b, a->spans[i].after, &next) && next.after.value < a->spans[i].to.value)
+            return true;
+    return false;
+}
+
 /* Returns up to where the tokens behind `at` are all in the set, or all not. */
 static struct token run_of(const struct token_set *s, struct token at, bool *in)
 {

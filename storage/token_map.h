@@ -22,6 +22,8 @@ void token_set_add(struct token_set *s, struct token after, struct token to);
 /* Finds the first tokens of the set behind `from`. False: there are none. */
 bool token_set_next(const struct token_set *s, struct token from, struct token_span *out);
 bool token_set_has(const struct token_set *s, struct token t);
+/* True if a token is in both. b may be NULL for an empty set. */
+bool token_sets_overlap(const struct token_set *a, const struct token_set *b);
 
 /* Returns a set of one span. The caller frees it. */
 struct token_set token_set_of(struct token after, struct token to);
