@@ -97,6 +97,7 @@ struct repair_session *repair_session_new(const struct repair_session_options *o
     if (s->o.memory_max == 0)
         s->o.memory_max = MEMORY_DEFAULT;
     s->outcome.grid_bits = o->grid_bits;
+    ensure(!(o->has_few_rows && o->all_replicas));
     s->in_bulk = !o->preview && o->participants_count == 2;
     s->leaf_parts = o->leaf_entries / PART_ENTRIES;
     if (s->leaf_parts > LEAF_PARTS_MAX)
@@ -313,10 +314,7 @@ static bool lacks_any(const struct repair_session *s, size_t part, const struct 
 {
     if (s->o.without_damage >> part & 1)
         return tokens->count && s->parts[part].lacks;
-    struct token_set both = token_set_combine(TOKENS_OF_BOTH, tokens, &s->parts[part].lost);
-    bool any = both.count > 0;
-    token_set_free(&both);
-    return any;
+    return token_sets_overlap(tokens, &s->parts[part].lost);
 }
 
 /* Holes at tokens that all replicas lack are kept like hidden rows. Otherwise the replicas would

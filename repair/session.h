@@ -82,6 +82,9 @@ struct repair_session_options {
     bool is_behind;
     /* The shards of this node, for what is copied in bulk. Zero: it comes as mutations only. */
     struct stream_receiver receiver;
+    /* This node has so few rows that all which differs is copied to it in bulk. The other
+     * participant then does not get those rows. Not with all_replicas. */
+    bool has_few_rows;
     /* A participant that refuses rows for want of space only gives; the outcome names it. Not with
      * all_replicas. */
     bool spares_full;

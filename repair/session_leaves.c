@@ -4,7 +4,7 @@
  * So what comes for a shard of this node mostly ascends, and its pages are filled one by one.
  *
  * That nothing is here was said by the sums, so it is true of what was flushed. What has come since
- * is merged with, as by any write. */
+ * is merged with, as by any write, and so are the rows of a node that has few. */
 #include "repair/session_priv.h"
 
 #include "storage/stream_piece.h"

@@ -257,8 +257,8 @@ static void compare(struct repair_session *s, struct sums_batch *b)
         if (same)
             continue;
         /* A leaf alone may only lack what is in flight: see the second flush. */
-        if (s->in_bulk && s->phase == PHASE_SUMS && tree_sum_is_zero(b->sums[i]) &&
-            !is_leaf(after, to)) {
+        if (s->in_bulk && s->phase == PHASE_SUMS &&
+            (tree_sum_is_zero(b->sums[i]) || s->o.has_few_rows) && !is_leaf(after, to)) {
             spans_add(&s->empty, after, to);
             continue;
         }

@@ -372,6 +372,14 @@ static int64_t horizon_by_repair(const struct table *t, int64_t frozen_s)
                 t->options.tombstone_gc.propagation_delay_s);
 }
 
+static int64_t horizon_by_mode(const struct horizons *h, const struct table *t, int64_t frozen_s,
+                               int64_t now_s)
+{
+    return t->ks->spares_epoch ? INT64_MIN
+           : goes_by_time(t)   ? horizon_by_time(h, t, now_s)
+                               : horizon_by_repair(t, frozen_s);
+}
+
 int64_t horizon_of_anyone(const struct table *t, int64_t now_s)
 {
     return goes_by_time(t) ? horizon_by_clock(t, now_s) : horizon_by_repair(t, now_s);
@@ -450,11 +458,10 @@ static int64_t least_freeze(const struct horizons *h, const struct map *tables,
 static int64_t horizon_of_token(const struct horizons *h, const struct table *t, struct token token,
                                 int64_t now_s)
 {
-    if (goes_by_time(t))
-        return horizon_by_time(h, t, now_s);
-    if (h->tables.count == 0 || token.value == INT64_MIN)
-        return INT64_MIN;
-    return horizon_by_repair(t, least_freeze(h, &h->tables, t, token_before(token), token));
+    bool has_facts = h->tables.count && token.value != INT64_MIN && !goes_by_time(t);
+    return horizon_by_mode(
+        h, t, has_facts ? least_freeze(h, &h->tables, t, token_before(token), token) : INT64_MIN,
+        now_s);
 }
 
 int64_t horizon_of_expiry(const struct horizons *h, int64_t now_s)
@@ -512,7 +519,7 @@ int64_t horizon_for_purge(const struct horizons *h, const struct table *t, struc
 int64_t horizon_forced(const struct horizons *h, const struct table *t, struct token token,
                        int64_t forced_s, int64_t now_s)
 {
-    if (h->since_s != INT64_MAX)
+    if (h->since_s != INT64_MAX || t->ks->spares_epoch)
         return INT64_MIN;
     return below_holds(h, t, token, within(h, t, token, forced_s, now_s));
 }
@@ -530,7 +537,7 @@ static struct kept_cause kept_until(enum kept_reason reason, int64_t gone_s, int
 struct kept_cause horizon_why_limited(const struct horizons *h, const struct table *t,
                                       struct token token, int64_t gone_s, int64_t now_s)
 {
-    if (h->since_s != INT64_MAX && !table_is_local(t))
+    if ((h->since_s != INT64_MAX && !table_is_local(t)) || t->ks->spares_epoch)
         return (struct kept_cause){KEPT_STANDING, 0};
     if (within(h, t, token, gone_s, now_s) < gone_s)
         return goes_by_floor(votes_of(h, t), t)
@@ -561,12 +568,6 @@ struct kept_cause horizon_why_kept(const struct horizons *h, const struct table 
         return kept_until(is_lapsed ? KEPT_REPAIR : KEPT_GRACE_REPAIR, gone_s,
                           -horizon_by_repair(t, 0));
     return horizon_why_limited(h, t, token, gone_s, now_s);
-}
-
-static int64_t horizon_by_mode(const struct horizons *h, const struct table *t, int64_t frozen_s,
-                               int64_t now_s)
-{
-    return goes_by_time(t) ? horizon_by_time(h, t, now_s) : horizon_by_repair(t, frozen_s);
 }
 
 int64_t horizon_repaired_s(const struct horizons *h, const struct table *t, struct token after,

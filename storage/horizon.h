@@ -16,8 +16,8 @@
  * range, because Paxos may still write what was proposed above it (server/paxos/README.md).
  *
  * While the cluster changes its members no horizon moves (horizons_stand()): whoever copies a range
- * may hold rows whose tombstones it lacks. Nor is there one before a node that starts has compared
- * its clock with the others'.
+ * may hold rows whose tombstones it lacks. For the same reason a keyspace with spares has none. Nor
+ * is there one before a node that starts has compared its clock with the others'.
  *
  * In the mode ttl, the horizon is at least what is *outlived* (cql/schema/expiry.h). Only holds and
  * an unsure clock keep it below that.

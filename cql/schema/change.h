@@ -102,10 +102,11 @@ err_t schema_drop_keyspace(const struct schema *s, struct bytes name, bool if_ex
                            struct schema_change *change, struct fail *fail) MUST_USE;
 
 /* Returns `after`, which has altered the replication of that keyspace, but with the new one only
- * asked for: in force stays that of `before`. The next returns s with all that is asked for in
+ * asked for: in force stays that of `before`. If it begins to need spares, it has them from that
+ * epoch of the metadata log on; 0: it gets none. The next returns s with all that is asked for in
  * force. Each has one reference. */
 struct schema *schema_ask_replication(const struct schema *before, const struct schema *after,
-                                      struct bytes name);
+                                      struct bytes name, uint64_t epoch);
 struct schema *schema_take_replication(const struct schema *s);
 
 /* --- Tables ----------------------------------------------------------------------------------- */

@@ -29,7 +29,8 @@ enum {
     KS_FUNCTION = 17,
     KS_AGGREGATE = 19,
     KS_TRUNCATED = 21, /* a built-in table, and its incarnation */
-    KS_NOTES = 23
+    KS_NOTES = 23,
+    KS_SPARES = 25
 };
 enum {
     TABLE_NAME = 1,
@@ -262,6 +263,10 @@ void schema_encode_keyspace(const struct keyspace *ks, struct buf *out)
     /* Not at the end: the splice of a patch that brings it would begin behind the record. */
     if (ks->asked.options.count)
         put_map_field(out, KS_ASKED, &ks->asked.options);
+    if (ks->spares_epoch) {
+        buf_varint(&body, ks->spares_epoch);
+        put_field(out, KS_SPARES, &body);
+    }
     if (ks->replication.votes.count + ks->asked.votes.count) {
         put_map(&body, &ks->replication.votes);
         put_map(&body, &ks->asked.votes);
@@ -899,6 +904,9 @@ static err_t read_keyspace_field(struct reader *r, struct keyspace *ks, uint64_t
     case KS_ASKED: return read_replication(r, body, &ks->asked);
     case KS_NOTES: return read_map(r, body, &ks->notes);
     case KS_VOTES: return read_votes(r, body, ks);
+    case KS_SPARES:
+        ks->spares_epoch = cur_varint(&c);
+        return cur_ok(&c) && ks->spares_epoch ? OK : corrupt(r, "bad epoch of spares");
     case KS_FLAGS: {
         uint64_t flags = cur_varint(&c);
         if (!cur_ok(&c) || flags & ~(uint64_t)FLAG_DURABLE_WRITES)
@@ -926,6 +934,7 @@ static err_t read_keyspace(struct reader *r, const struct schema_fields *f)
         ks = *was;
     if (f->has_head) {
         ks.replication = ks.asked = (struct replication){0};
+        ks.spares_epoch = 0;
         ks.notes = (struct option_map){0};
     }
     struct cur c = cur_of(f->fields);
@@ -935,7 +944,7 @@ static err_t read_keyspace(struct reader *r, const struct schema_fields *f)
     struct buf extra = {0};
     while (next_field(&c, &tag, &body, &bad)) {
         bool is_head = tag == KS_NAME || tag == KS_REPLICATION || tag == KS_FLAGS ||
-                       tag == KS_ASKED || tag == KS_VOTES || tag == KS_NOTES;
+                       tag == KS_ASKED || tag == KS_VOTES || tag == KS_NOTES || tag == KS_SPARES;
         bool is_part = tag == KS_TYPE || tag == KS_TABLE || tag == KS_FUNCTION ||
                        tag == KS_AGGREGATE || tag == KS_VIEW || tag == KS_TRUNCATED;
         if (is_head ? !f->has_head : !is_part && !f->has_tail)
@@ -949,7 +958,8 @@ static err_t read_keyspace(struct reader *r, const struct schema_fields *f)
     if (!ks.replication.options.count)
         return corrupt(r, "keyspace without replication");
     if ((ks.is_system && ks.replication.class == REPLICATION_LOCAL) ||
-        (ks.asked.options.count && ks.asked.class == REPLICATION_LOCAL))
+        (ks.asked.options.count && ks.asked.class == REPLICATION_LOCAL) ||
+        (ks.spares_epoch && !ks.asked.options.count))
         return corrupt(r, "bad replication");
     if (f->has_head || !bytes_equal(was->extra, ks.extra))
         schema_seal_keyspace(r->s, &ks);

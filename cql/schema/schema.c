@@ -530,13 +530,15 @@ void schema_seal_keyspace(struct schema *s, const struct keyspace *from)
     struct keyspace *ks = keyspace_copy(&r->arena, from);
     r->key = (struct record_key){ks->name, RECORD_KEYSPACE, BYTES_NULL};
     r->item = ks;
-    r->marks = ks->asked.options.count ? SCHEMA_HAS_ASKED : 0;
+    r->marks = (ks->asked.options.count ? SCHEMA_HAS_ASKED : 0) |
+               (ks->spares_epoch ? SCHEMA_HAS_SPARES : 0);
     if (schema_keyspace_is_encoded(ks)) {
         /* The version is that of what users see. */
         struct keyspace shown = *ks;
         struct buf b = {0}, text = {0};
         shown.replication = *keyspace_shown_replication(ks);
         shown.asked = (struct replication){0};
+        shown.spares_epoch = 0;
         schema_encode_keyspace(ks, &b);
         schema_encode_keyspace(&shown, &text);
         set_bytes(r, buf_bytes(&b), buf_bytes(&text));

@@ -365,6 +365,9 @@ struct keyspace {
     /* What ALTER KEYSPACE has asked for, and is shown, until the data is where it says. Without
      * options: there is nothing. */
     struct replication asked;
+    /* The epoch of the metadata log since which it has had spares (replication_needs_spares())
+     * without a break, or 0. */
+    uint64_t spares_epoch;
     bool durable_writes, is_virtual, is_system;
     bool is_access; /* system_auth, whose tables show the roles of the metadata log */
     /* As in struct table. */
@@ -394,6 +397,7 @@ struct keyspace {
 #define SCHEMA_HAS_MASKS         (1u << 14) /* a table with masked columns */
 #define SCHEMA_HAS_CHANGES       (1u << 15) /* the option cdc = {…}, or a log: cdc.h */
 #define SCHEMA_HAS_RATE_LIMITS   (1u << 16) /* a table with per_partition_rate_limit */
+#define SCHEMA_HAS_SPARES        (1u << 17) /* a keyspace with a spares_epoch */
 
 struct schema {
     /* Atomic. */
@@ -570,10 +574,10 @@ int32_t replication_factor_of_dc(const struct replication *r, struct bytes dc);
 bool replication_is_same(const struct replication *a, const struct replication *b);
 /* True if one replica has enough votes for QUORUM. */
 bool replication_has_lone_quorum(const struct replication *r);
-/* True if some consistency level needs one copy by the replication in force, and several by the one
- * that was asked for. Until that is in force, its replicas are *spares*: they take the second copy
- * of such writes, and answer no reads. */
-bool keyspace_needs_spares(const struct keyspace *ks);
+/* True if some consistency level needs one copy by the replication `was`, and several by `is`.
+ * Until that is in force, its replicas are *spares*: they take the second copy of such writes, and
+ * answer no reads. */
+bool replication_needs_spares(const struct replication *was, const struct replication *is);
 /* Returns the replication of a keyspace as users see it: what was asked for last. */
 static inline const struct replication *keyspace_shown_replication(const struct keyspace *ks)
 {

@@ -215,7 +215,7 @@ static err_t place_keyspace(struct view *v, const struct view_input *in, const s
             return fail_set(fail, ERR_INVALID, "Some ranges of keyspace %.*s have over %d replicas",
                             BYTES_FMT(ks->name), PLACEMENT_SETS_MAX);
     }
-    if (k->placement && !in->places && v->features >= FEATURE_SPARES && keyspace_needs_spares(ks)) {
+    if (k->placement && !in->places && ks->spares_epoch) {
         k->asked = &ks->asked;
         place_spares(v, before, k);
     }

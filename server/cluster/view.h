@@ -150,7 +150,7 @@ struct view_keyspace {
     /* The replication in force, by which levels are judged over the placement's replicas, and the
      * one that comes into force with their second set: mostly the same. */
     const struct replication *replication, *next_replication;
-    /* While it needs spares (keyspace_needs_spares()): the replication that was asked for, and its
+    /* While it has spares (replication_needs_spares()): the replication that was asked for, and its
      * placement. Else NULL, also once its replicas count as the second set. */
     const struct replication *asked;
     struct placement *spares;
@@ -290,6 +290,12 @@ bool view_refuses_without_pointers(const struct view *v, uint64_t epoch,
 static inline const struct view_keyspace *view_keyspace(const struct view *v, struct bytes name)
 {
     return map_get(&v->keyspaces, name);
+}
+/* True while nodes hold copies of the keyspace's rows without being their replicas yet. Nothing
+ * that such a copy may lack, such as a tombstone or a Paxos vote, may be forgotten meanwhile. */
+static inline bool view_is_copying(const struct view *v, const struct keyspace *ks)
+{
+    return v->changes.since_epoch || ks->spares_epoch;
 }
 /* True while this node is the only member: everything it is asked for it holds itself, and nothing
  * of replication need be run through. */

@@ -113,11 +113,11 @@ static err_t check_replicas(const struct control *c, const struct schema *s, str
 }
 
 /* A keyspace that holds tables gets another replication when its data is where that says; the log
- * sees to it (server/cluster/metadata/change.h). Not if this node has everything. bytes: what it
- * takes on this node. */
-static err_t place_later(struct control *c, struct schema *base, struct schema_change *change,
-                         uint64_t bytes, struct fail *fail)
+ * sees to it (server/cluster/metadata/change.h). Not if this node has everything. */
+static err_t place_later(struct control *c, struct message_change *m, struct schema *base,
+                         struct schema_change *change)
 {
+    struct fail *fail = &m->fail;
     struct bytes name = change->event.keyspace;
     const struct metadata_state *s = metadata_current(c->metadata);
     const struct keyspace *was = schema_keyspace(base, name),
@@ -141,8 +141,12 @@ static err_t place_later(struct control *c, struct schema *base, struct schema_c
                         "Keyspace %.*s cannot go from %d replicas to %d: old and new replicas both "
                         "count during the change, and a range can have at most %d",
                         BYTES_FMT(name), before, after, REPLICAS_MAX);
-    TRY(metadata_check_room_placed(c->metadata, was, &is->replication, bytes, fail));
-    struct schema *next = schema_ask_replication(base, change->schema, name);
+    TRY(metadata_check_room_placed(c->metadata, was, &is->replication, m->places_bytes, fail));
+    /* Until all nodes know spares, a client's statement that needs them is refused. An automatic
+     * replication promises nothing to anybody, and is better raised without them than not. */
+    bool goes_without = s->features < FEATURE_SPARES && change_is_own(c->replicas.proposal, m);
+    struct schema *next =
+        schema_ask_replication(base, change->schema, name, goes_without ? 0 : s->epoch + 1);
     schema_unref(change->schema);
     change->schema = next;
     return OK;
@@ -182,7 +186,7 @@ static err_t change_schema(struct control *c, struct message_change *m, const st
     if (err == OK)
         err = check_replicas(c, change.schema, &m->fail);
     if (err == OK)
-        err = place_later(c, base, &change, m->places_bytes, &m->fail);
+        err = place_later(c, m, base, &change);
     if (err != OK) {
         schema_unref(change.schema);
         return err;

@@ -176,7 +176,7 @@ static bool can_begin(const struct control *c, const struct change *x)
     if (x->kind == CHANGE_CATCH_UP)
         return can_catch_up(c);
     const struct metadata_state *s = metadata_current(c->metadata);
-    if (change_replaces_spares(x) && metadata_needs_spares(s))
+    if (change_replaces_spares(x) && s->schema->marks & SCHEMA_HAS_SPARES)
         return false;
     if (x->kind == CHANGE_LEAVE && (awaits_replication(s, x) ||
                                     replicas_must_fall(c, metadata_state_member(s, x->member)->dc)))
@@ -484,8 +484,7 @@ static bool has_waited_too_long(const struct control *c)
 {
     const struct metadata_state *s = metadata_current(c->metadata);
     int64_t waited_us = c->now.mono.us - c->moves_could_sync.us;
-    return s->features >= FEATURE_SPARES && !metadata_needs_spares(s) &&
-           waited_us > 2 * pass_over_us(c) &&
+    return s->features >= FEATURE_SPARES && waited_us > 2 * pass_over_us(c) &&
            2 * (waited_us / 1000000) >= wall_s(c->now.wall) - s->changes.since_s;
 }
 
@@ -495,8 +494,6 @@ static void go_on(struct control *c)
     struct change_plan next = make_plan(c);
     if (step == CHANGE_WAITING)
         return begin(c, next);
-    if (queue_of(c)->since_s == 0) /* the step tells purges up to which time they may go */
-        return propose(c, plan_under_way(c, CHANGE_COPY));
     bool can = can_sync(c), done = can && are_done(c, false);
     if (done && !may_still_pass_over(c))
         can = done = false;

@@ -132,7 +132,7 @@ static err_t choose_leader(const struct coord_write_options *o, const struct cou
     replicas_of(o->env, p->mutation->table->ks, p->mutation->token, &all);
     uint32_t without = who_refused(p, &all);
     TRY(level_check(o->cl == CL_ANY ? CL_ONE : o->cl, &all, replicas_up(&all), true, fail));
-    if (all.view->schema->marks & SCHEMA_HAS_ASKED)
+    if (all.view->schema->marks & SCHEMA_HAS_SPARES)
         TRY(check_spares(all, p->mutation->token, o->cl, fail));
     for (uint16_t i = 0; i < all.count; i++)
         if (all.nodes[i] == all.view->self && !(without >> i & 1)) {

@@ -406,8 +406,7 @@ err_t coord_check(uint16_t cl, const struct keyspace *ks, const struct topology 
         if (present < needed)
             return outcome_unavailable(cl, ks, r->dcs[i].dc, needed, present, fail);
     }
-    if (write && ks->asked.options.count && keyspace_needs_spares(ks) &&
-        level_needs_several(cl, &ks->asked, t->local_dc))
+    if (write && ks->spares_epoch && level_needs_several(cl, &ks->asked, t->local_dc))
         return outcome_unavailable(cl, ks, BYTES_NULL, 2, here > 0, fail);
     int32_t needed = level_block_for(cl, r, t->local_dc);
     if (is_per_dc(cl, r) || here >= needed || (here && level_is_serial(cl)))

@@ -169,7 +169,7 @@ bool moves_may_pass_over(const struct view *both, const member_number *members, 
         uint32_t absent = find_members(&all, members, count), late = absent & moves_gaining(&all);
         if (absent & moves_leaving(&all) & ~moves_dead(&all))
             return false;
-        if (late && (keyspace_needs_spares(a.m.ks) || !replicas_can_wait_for(&all, late)))
+        if (late && (a.m.ks->spares_epoch || !replicas_can_wait_for(&all, late)))
             return false;
     }
     return true;

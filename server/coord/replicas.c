@@ -51,7 +51,7 @@ void replicas_in(const struct view *v, const struct keyspace *ks, struct token t
 
 void replicas_add_spares(struct replicas *all, struct token token, uint16_t cl)
 {
-    const struct view_keyspace *k = all->view->schema->marks & SCHEMA_HAS_ASKED
+    const struct view_keyspace *k = all->view->schema->marks & SCHEMA_HAS_SPARES
                                         ? view_keyspace(all->view, all->ks->name)
                                         : NULL;
     if (k == NULL || k->asked == NULL || !level_needs_several(cl, k->asked, replicas_local_dc(all)))

@@ -179,7 +179,7 @@ static inline void replicas_of(const struct coord_env *e, const struct keyspace 
     replicas_in(e->view, ks, token, out);
 }
 /* Makes them the nodes that a write of that token at that level goes to: adds the keyspace's spares
- * if the level needs a second copy (keyspace_needs_spares()). Reads never ask spares. */
+ * if the level needs a second copy (replication_needs_spares()). Reads never ask spares. */
 void replicas_add_spares(struct replicas *all, struct token token, uint16_t cl);
 /* Finds the nodes that a write at any level may go to, under the newest view. These also vote on
  * conditional updates. */

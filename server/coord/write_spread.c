@@ -439,7 +439,7 @@ static void begin_part(const struct spread *s, struct part *p, const struct coor
     p->mutation = m;
     replicas_in(s->view, m->table->ks, m->token, &p->all);
     p->all.local_dc = s->o.local_dc;
-    if (__builtin_expect(s->view->schema->marks & SCHEMA_HAS_ASKED, 0) && !s->o.replay)
+    if (__builtin_expect(s->view->schema->marks & SCHEMA_HAS_SPARES, 0) && !s->o.replay)
         replicas_add_spares(&p->all, m->token, s->o.cl);
     level_note(s->o.cl, &p->all);
 }

@@ -93,7 +93,7 @@ static err_t check_table(const struct view *v, const struct table *t, struct fai
         return fail_set(fail, ERR_UNAVAILABLE,
                         "forcecompact needs all nodes to be up, because one that is down may hold "
                         "hints for these partitions: see nodetool status");
-    if (v->changes.since_epoch || v->changes.time_is_unsure)
+    if (view_is_copying(v, t->ks) || v->changes.time_is_unsure)
         return fail_set(fail, ERR_UNAVAILABLE,
                         "No tombstones are purged while replicas change, or before this node has "
                         "compared its clock with the others");
@@ -296,7 +296,7 @@ static bool waits_for_floor(const struct shard *s, const struct task *x)
 {
     const struct view *v = s->host.coord.view;
     struct token token = TOKEN_MIN;
-    if (x->is_swept || v->has_down || v->changes.since_epoch ||
+    if (x->is_swept || v->has_down || view_is_copying(v, x->table->ks) ||
         s->host.now.mono.us > x->added.us + FLOOR_US_MAX)
         return false;
     while (next_token(x, token, &token))

@@ -5,6 +5,7 @@
  * Numbers are varints; storage/token_map.c has the maps. */
 #include "server/parts/ranges_given_up.h"
 
+#include "cql/base/order.h"
 #include "server/cluster/metadata/change.h"
 #include "server/coord/moves.h"
 #include "server/message/event.h"
@@ -29,8 +30,8 @@ struct ranges_given_up {
     struct shard *shard;
     struct view *seen; /* a reference to the last view that mattered, or NULL */
     struct leaving leaving;
-    /* What this node has copied to get it while changes have been under way since that epoch
-     * (struct view_changes). */
+    /* What this node has copied to get it, and the last epoch at which a plan or spares had begun
+     * when that was noted. */
     struct token_map coming;
     uint64_t coming_since;
     /* Given up; and those of them that this node has again. */
@@ -292,22 +293,36 @@ static void add_coming(struct ranges_given_up *g, struct token_map coming, bool 
     token_map_free(&coming);
 }
 
-/* What was copied stays while changes are under way, be it part of the plan or not. Afterwards it
- * is given up unless this node has it now: deletions may be forgotten that the copy has not
- * seen. */
+/* True if the keyspace has not been purged since `coming` was noted. */
+static bool keeps_copies(const struct ranges_given_up *g, const struct view *v, struct bytes name)
+{
+    const struct keyspace *ks = schema_keyspace(v->schema, name);
+    return (v->changes.since_epoch && v->changes.since_epoch <= g->coming_since) ||
+           (ks && ks->spares_epoch && ks->spares_epoch <= g->coming_since);
+}
+
+/* What was copied stays while changes are under way, be it part of the plan or not, and while its
+ * keyspace has spares. Afterwards it is given up unless this node has it now: deletions may be
+ * forgotten that the copy has not seen. */
 static void note_coming(struct ranges_given_up *g, const struct view *v)
 {
-    if (g->coming_since != v->changes.since_epoch) {
-        give_up_all_but_own(g, v, &g->coming);
-        token_map_free(&g->coming);
+    struct token_map stale = {0}, spare = {0};
+    for (size_t i = 0; i < g->coming.count; i++) {
+        const struct token_map_entry *x = &g->coming.entries[i];
+        if (!keeps_copies(g, v, x->keyspace))
+            token_map_set(&stale, x->keyspace, token_set_copy(&x->tokens));
     }
-    struct token_map spare = {0};
+    give_up_all_but_own(g, v, &stale);
+    replace(&g->coming, combine(TOKENS_OF_FIRST_ALONE, &g->coming, &stale));
+    token_map_free(&stale);
     const struct keyspace *ks;
-    for (size_t i = 0; (ks = schema_next_keyspace(v->schema, &i));)
+    g->coming_since = v->changes.since_epoch;
+    for (size_t i = 0; (ks = schema_next_keyspace(v->schema, &i));) {
         token_map_set(&spare, ks->name, spare_tokens(v, ks->name));
+        g->coming_since = max_u64(g->coming_since, ks->spares_epoch);
+    }
     add_coming(g, moving_tokens(moves_view(v), TOKENS_COMING), !is_both(v));
     add_coming(g, spare, true);
-    g->coming_since = v->changes.since_epoch;
 }
 
 static bool is_same(const struct view *a, const struct view *b)
@@ -320,7 +335,8 @@ static bool is_same(const struct view *a, const struct view *b)
 /* False: nothing of the view matters here, or it is as the last one was. */
 static bool is_news(struct ranges_given_up *g, struct view *v)
 {
-    bool matters = g->given.count || g->leaving.step_epoch || g->coming.count || moves_view(v);
+    bool matters = g->given.count || g->leaving.step_epoch || g->coming.count || moves_view(v) ||
+                   v->schema->marks & SCHEMA_HAS_SPARES;
     if (matters && g->seen && is_same(g->seen, v))
         return false;
     if (g->seen)
@@ -636,22 +652,13 @@ static const struct part_calls calls = {.admin = admin,
                                         .is_idle = is_idle,
                                         .free = free_part};
 
-static bool has_any(const struct token_map *map, struct bytes keyspace,
-                    const struct token_set *tokens)
-{
-    struct token_set both =
-        token_set_combine(TOKENS_OF_BOTH, tokens, token_map_find(map, keyspace));
-    bool has = both.count > 0;
-    token_set_free(&both);
-    return has;
-}
-
 bool ranges_given_up_since(const struct shard *s, struct mono_us since, struct bytes keyspace,
                            const struct token_set *tokens)
 {
     const struct ranges_given_up *g = ranges_given_up_of(shard_part(s, &calls));
-    return has_any(&g->given, keyspace, tokens) ||
-           (g->regained_at.us >= since.us && has_any(&g->regained, keyspace, tokens));
+    return token_sets_overlap(tokens, token_map_find(&g->given, keyspace)) ||
+           (g->regained_at.us >= since.us &&
+            token_sets_overlap(tokens, token_map_find(&g->regained, keyspace)));
 }
 
 void ranges_given_up_new(struct shard *s)

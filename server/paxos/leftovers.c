@@ -430,7 +430,7 @@ static bool finish_what_is_left(struct leftovers *l, struct note *n)
         return false;
     replicas_of(&h->coord, s.rounds->ks, n->token, &all);
     if (!replicas_have(&all, all.view->self))
-        return h->coord.view->changes.since_epoch != 0;
+        return view_is_copying(h->coord.view, s.rounds->ks);
     arena_init(&s.arena, 0);
     s.is_found = look_at_pins(&s, n);
     err_t err = s.is_found ? OK : search_row(&s, &x->key, x->ck);

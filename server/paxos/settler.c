@@ -247,7 +247,7 @@ static err_t end_steps(struct walk *w, const struct table *rounds)
 {
     const struct repair_ask *a = w->message->ask;
     if (a->kind != ASK_ERASE || rounds->purged.floored_s == 0 ||
-        w->settler->shard->host.coord.view->changes.since_epoch)
+        view_is_copying(w->settler->shard->host.coord.view, rounds->ks))
         return OK;
     return floor_store_share(w->settler->floors, rounds, a->ranges, a->ranges_count);
 }

@@ -812,7 +812,7 @@ void voter_see_view(struct voter *v)
     bool has_moved = false;
     for (size_t i = 0; v->epoch && view->schema->marks & SCHEMA_HAS_ITEMS && !has_moved &&
                        v->epoch < view->epoch && (t = schema_next_table(view->schema, NULL, &i));)
-        has_moved = items_have_stream(t) && view->changes.since_epoch &&
+        has_moved = items_have_stream(t) && view_is_copying(view, t->ks) &&
                     view_refuses(view, v->epoch, &t->id);
     seals_see_view(&v->seals, has_moved);
     for (size_t i = 0; v->epoch && (at = leftovers_next_pinned(v->leftovers, &i));) {

@@ -475,7 +475,8 @@ static void start(struct auto_repair *a, uint64_t key, bool forced)
     repair_options_init(&o, &arena);
     struct bytes table = u->table;
     o.incremental = true;
-    o.paxos_only = u->is_rounds && !repair_plan_floors_obstacle(a->shard->host.coord.view);
+    const struct keyspace *ks = schema_keyspace(env_of(a)->view->schema, u->keyspace);
+    o.paxos_only = u->is_rounds && ks && !view_is_copying(env_of(a)->view, ks);
     o.repair_paxos = u->is_whole || u->is_rounds;
     o.tables = (struct repair_names){.items = &table, .count = !u->is_whole};
     o.ranges = u->ranges;
@@ -765,7 +766,7 @@ int64_t auto_repair_born_s(const struct auto_repair *a, const struct table *t)
     int64_t created_s = auto_repair_created_s(t);
     if (a->schedule == NULL || !table_traits(t)->is_repaired ||
         (table_is_rounds(t) && replication_factor_total(&t->ks->replication) == 1 &&
-         repair_plan_floors_obstacle(env_of(a)->view)))
+         view_is_copying(env_of(a)->view, t->ks)))
         return wall_s(now_of(a).wall); /* nothing is scheduled for it */
     return created_s > a->since_s ? created_s : a->since_s;
 }

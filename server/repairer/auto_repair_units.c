@@ -169,8 +169,8 @@ static void add_units(struct planner *p, const struct buf *sets, struct auto_rep
     u.keyspace = arena_dup(p->a, u.keyspace);
     u.table = arena_dup(p->a, u.table);
     for (size_t i = 0; i < sets->n / sizeof *all; i++) {
-        if (all[i].count == 1 &&
-            (!u.is_rounds || !p->is_scheduled || repair_plan_floors_obstacle(p->v)))
+        if (all[i].count == 1 && (!u.is_rounds || !p->is_scheduled ||
+                                  view_is_copying(p->v, schema_keyspace(p->v->schema, u.keyspace))))
             continue;
         size_t count = all[i].ranges.n / sizeof *u.ranges;
         u.replicas = all[i].replicas;

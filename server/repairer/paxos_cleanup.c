@@ -202,7 +202,7 @@ static bool choose_ranges(const struct paxos_cleanup *c, const struct wanted *w,
     struct buf ranges = buf_in(o->arena);
     *floor_age_s = FLOOR_AGE_S;
     o->primary_range = w->lost.us != 0;
-    if (o->primary_range || repair_plan_floors_obstacle(c->shard->host.coord.view))
+    if (o->primary_range || view_is_copying(c->shard->host.coord.view, rounds->ks))
         return o->primary_range;
     add_forced(c, rounds, &ranges);
     if (ranges.n == 0) {

@@ -387,11 +387,6 @@ static err_t check_built(const struct planner *p)
     return OK;
 }
 
-const char *repair_plan_floors_obstacle(const struct view *v)
-{
-    return v->changes.since_epoch ? "while nodes join or leave, or a replication changes" : NULL;
-}
-
 /* Without other replicas, a repair can only purge Paxos state. */
 static err_t plan_unreplicated(struct planner *p)
 {
@@ -451,9 +446,10 @@ err_t repair_plan_make(const struct view *v, struct bytes keyspace, const struct
             arena_printf(p.a, "Keyspace %.*s has no Paxos state to repair", BYTES_FMT(keyspace));
         return OK;
     }
-    if (o->paxos_only && repair_plan_floors_obstacle(v))
-        return fail_set(fail, ERR_INVALID, "Paxos state cannot be purged %s",
-                        repair_plan_floors_obstacle(v));
+    if (o->paxos_only && view_is_copying(v, out->ks))
+        return fail_set(
+            fail, ERR_INVALID,
+            "Paxos state cannot be purged while nodes join or leave, or a replication changes");
     if (!o->paxos_only && (!is_placed || replication_factor_total(&out->ks->replication) < 2))
         return plan_unreplicated(&p);
     if (out->tables_count == 0) {

@@ -44,9 +44,6 @@ struct repair_plan {
  * down. ERR_BOOTSTRAPPING: this node is no member yet. *fail says it in Cassandra's words. */
 err_t repair_plan_make(const struct view *v, struct bytes keyspace, const struct repair_options *o,
                        struct repair_plan *out, struct fail *fail) MUST_USE;
-/* Returns NULL if Paxos floors may rise in this view. Else it returns a clause that says when they
- * may not. */
-const char *repair_plan_floors_obstacle(const struct view *v);
 /* The tokens of a group that one session takes. */
 struct repair_piece {
     /* Of struct repair_range; malloc'ed. */

@@ -335,13 +335,14 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
         .spares_full = command_move(c) == MOVE_SYNC,
         .hands_over = command_move(c) == MOVE_SYNC,
         .receiver = {r->shard->node->topology.shards, r->shard->node->topology.ignore_msb},
+        .has_few_rows = command_has_few_rows(c),
         .leaf_entries = leaf_entries(r->shard, plan->tables[table]),
         .memory_max = command_session_memory(c, group),
         .is_gentle = command_is_gentle(c, group),
         .request_us = REQUEST_US,
     };
     so.raises_floors = o->repair_paxos && g->all_replicas && command_move(c) == MOVE_NONE &&
-                       repair_plan_floors_obstacle(command_view(c)) == NULL;
+                       !view_is_copying(command_view(c), plan->ks);
     for (size_t i = 0; i < g->participants_count; i++) {
         const struct member *m = view_member(command_view(c), g->participants[i]);
         so.without_damage |=

@@ -89,6 +89,8 @@ struct repairer_command {
     int64_t fresh_s;
     /* The replicas were made equal up to this time by an earlier command. 0: that is not known. */
     struct wall_us equal_until;
+    /* As in struct repair_session_options. */
+    bool has_few_rows;
     /* How old Paxos state must be to be purged, instead of paxos_purge_grace_period. 0: that. */
     int64_t floor_age_s;
     /* Is called when a piece has been repaired, and the next one begins. May be NULL. */

@@ -77,6 +77,7 @@ struct command {
     int64_t frozen_s;
     int64_t bytes_per_s, fresh_s, floor_age_s, floor_s;
     struct wall_us equal_until;
+    bool has_few_rows;
     enum repair_command_state state;
     err_t err;
     char error[ERROR_BYTES_MAX];
@@ -113,6 +114,11 @@ enum move_kind command_move(const struct command *c)
 struct wall_us command_equal_until(const struct command *c)
 {
     return c->equal_until;
+}
+
+bool command_has_few_rows(const struct command *c)
+{
+    return c->has_few_rows;
 }
 
 int64_t command_floor_age_s(const struct command *c)
@@ -729,6 +735,7 @@ static struct command *command_new(struct repairer *r, const struct repairer_com
     c->has_own_pace = q->has_own_pace;
     c->fresh_s = q->fresh_s;
     c->equal_until = q->equal_until;
+    c->has_few_rows = q->has_few_rows;
     c->floor_age_s = q->floor_age_s;
     c->floor_s = INT64_MAX;
     c->over = q->over;

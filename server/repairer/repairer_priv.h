@@ -134,6 +134,7 @@ const struct view *command_view(const struct command *c);
 enum move_kind command_move(const struct command *c);
 int64_t command_floor_age_s(const struct command *c);
 struct wall_us command_equal_until(const struct command *c);
+bool command_has_few_rows(const struct command *c);
 /* True if the command's sessions are recorded as one. Then *frozen_s is the earliest freeze of
  * those that have ended, and *is_last says whether all others have, and well. */
 bool command_is_whole(const struct command *c, bool *is_last, int64_t *frozen_s);

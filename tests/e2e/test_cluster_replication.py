@@ -95,6 +95,45 @@ def test_a_raise_from_one_replica_survives_a_lost_disk(make_cluster):
 
 
 @pytest.mark.slow
+def test_a_raise_that_waits_keeps_only_its_own_tombstones(make_cluster):
+    """A spare sleeps through a break in the raise, in which its rows are deleted and purged."""
+    cluster = make_cluster({'dc1': 4}, 'num_tokens=4', 'shards=1', 'hinted_handoff_enabled=false')
+    first, _, sleeper, down = cluster.nodes
+    session = cluster.session(first)
+    for keyspace in 'ks', 'other':
+        cluster.keyspace(session, keyspace, dc1=1)
+        session.execute(f"CREATE TABLE {keyspace}.t (k int PRIMARY KEY) "
+                        "WITH tombstone_gc = {'mode': 'immediate'}")
+    keys = [k for k in range(40)
+            if cluster.run('nodetool', first, 'getendpoints', 'ks', 't', str(k)).strip() == first]
+    assert keys
+
+    def run(text, level):
+        for k in keys:
+            session.execute(clusters.statement(text % k, level))
+
+    def is_purged(keyspace):
+        return 'kept' not in cluster.run('nodetool', first, 'garbagecollect', keyspace)
+
+    cluster.stop(down)
+    replicate(session, 4)
+    run('INSERT INTO ks.t (k) VALUES (%d)', 'QUORUM')
+    run('DELETE FROM ks.t WHERE k = %d', 'ONE')
+    run('DELETE FROM other.t WHERE k = %d', 'ONE')
+    clusters.eventually(lambda: is_purged('other'), 30, 'a purge', pause_s=0.5)
+    assert not is_purged('ks')
+
+    cluster.stop(sleeper)
+    cluster.start(down)
+    replicate(session, 1)
+    clusters.eventually(lambda: is_purged('ks'), 30, 'a purge', pause_s=0.5)
+    replicate(session, 4)
+    cluster.start(sleeper)
+    cluster.moved()
+    assert clusters.eventually(lambda: [count_rows(session)]) == [0]
+
+
+@pytest.mark.slow
 def test_a_join_waits_for_a_node_that_gives_up_ranges(make_cluster):
     cluster = make_cluster({'dc1': 4}, 'num_tokens=4', 'shards=1', 'hinted_handoff_enabled=false',
                            'auto_repair.enabled=false', start=False)

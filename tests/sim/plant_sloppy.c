@@ -51,9 +51,10 @@ void __wrap_catch_up_tick(struct catch_up *c, int64_t now_s)
 
 WRAPS(schema_ask_replication);
 struct schema *__wrap_schema_ask_replication(const struct schema *before,
-                                             const struct schema *after, struct bytes name)
+                                             const struct schema *after, struct bytes name,
+                                             uint64_t epoch)
 {
     if (plant_is(PLANT_OLD_VOTES_DROPPED))
         return schema_ref((struct schema *)(uintptr_t)after);
-    return __real_schema_ask_replication(before, after, name);
+    return __real_schema_ask_replication(before, after, name, epoch);
 }

@@ -145,6 +145,13 @@ static void warn_of_more_replicas(const struct keyspace *before, const struct ke
         value_put(env->warnings, bytes_str(text));
 }
 
+static void set_replication(struct keyspace *ks, struct replication r)
+{
+    ks->replication = r;
+    ks->asked = (struct replication){0};
+    ks->spares_epoch = 0;
+}
+
 err_t schema_alter_keyspace(const struct schema *s, struct bytes name, bool if_exists,
                             const struct schema_properties *with, const struct schema_env *env,
                             struct schema_change *change, struct fail *fail)
@@ -170,11 +177,9 @@ err_t schema_alter_keyspace(const struct schema *s, struct bytes name, bool if_e
                                &asked, fail);
         if (err == OK)
             replication_keep_votes(&next->arena, shown, &asked);
-        ks->replication = asked;
-        ks->asked = (struct replication){0};
+        set_replication(ks, asked);
     } else if (err == OK && votes && ks->asked.options.count) {
-        ks->replication = ks->asked;
-        ks->asked = (struct replication){0};
+        set_replication(ks, ks->asked);
     }
     if (err == OK && votes)
         err = replication_set_votes(&next->arena, votes, &ks->replication, fail);
@@ -194,12 +199,15 @@ err_t schema_alter_keyspace(const struct schema *s, struct bytes name, bool if_e
 }
 
 struct schema *schema_ask_replication(const struct schema *before, const struct schema *after,
-                                      struct bytes name)
+                                      struct bytes name, uint64_t epoch)
 {
+    const struct keyspace *was = schema_keyspace(before, name);
     struct schema *next = schema_clone(after);
     struct keyspace *ks = schema_edit_keyspace(next, name);
     ks->asked = ks->replication;
-    ks->replication = schema_keyspace(before, name)->replication;
+    ks->replication = was->replication;
+    if (!ks->is_system && replication_needs_spares(&ks->replication, &ks->asked))
+        ks->spares_epoch = was->spares_epoch ?: epoch;
     schema_finish(next);
     return next;
 }
@@ -212,8 +220,7 @@ struct schema *schema_take_replication(const struct schema *s)
         if (ks->asked.options.count == 0)
             continue;
         struct keyspace *copy = schema_edit_keyspace(next, ks->name);
-        copy->replication = copy->asked;
-        copy->asked = (struct replication){0};
+        set_replication(copy, copy->asked);
     }
     schema_finish(next);
     return next;

@@ -293,10 +293,9 @@ bool replication_has_lone_quorum(const struct replication *r)
     return most > total / 2;
 }
 
-bool keyspace_needs_spares(const struct keyspace *ks)
+bool replication_needs_spares(const struct replication *was, const struct replication *is)
 {
-    const struct replication *was = &ks->replication, *is = &ks->asked;
-    if (is->options.count == 0 || ks->is_system || replication_factor_total(is) < 2)
+    if (replication_factor_total(is) < 2)
         return false;
     for (size_t i = 0; i < was->dcs_count; i++)
         if (was->dcs[i].factor == 1 && replication_factor_of_dc(is, was->dcs[i].dc) > 1)

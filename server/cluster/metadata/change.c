@@ -188,6 +188,14 @@ static bool follows(struct changes *q, const struct change_plan *p)
     return p->count == planned_count(q) && q->step + 1 == p->step;
 }
 
+void changes_suspend(struct changes *q, uint64_t epoch)
+{
+    for (uint8_t i = 0; i < q->count; i++)
+        q->items[i].is_planned = false;
+    q->changed_epoch = epoch;
+    rest(q);
+}
+
 err_t changes_step(struct changes *q, const struct change_plan *p, uint64_t epoch)
 {
     if (!follows(q, p))
@@ -198,16 +206,16 @@ err_t changes_step(struct changes *q, const struct change_plan *p, uint64_t epoc
         rest(q);
         return OK;
     }
-    for (uint8_t i = 0; i < q->count; i++)
-        q->items[i].is_planned = false;
     if (p->step == CHANGE_WAITING) {
-        rest(q);
+        changes_suspend(q, epoch);
         return OK;
     }
-    q->since_epoch = q->since_epoch ?: epoch;
-    q->since_s = q->since_s ?: p->wall_s;
-    for (uint8_t i = 0; i < p->count; i++)
-        find(q, p->ids[i])->is_planned = true;
+    if (q->since_epoch == 0) {
+        q->since_epoch = epoch;
+        q->since_s = p->wall_s;
+    }
+    for (uint8_t i = 0; i < q->count; i++)
+        q->items[i].is_planned = is_in(p, q->items[i].id);
     if (p->step == CHANGE_COPY)
         q->passed = p->passed;
     q->step = p->step;
@@ -252,17 +260,6 @@ void changes_take_over(struct changes *q, const struct changes *was, uint64_t ep
     q->since_epoch = was->since_epoch;
     q->since_s = was->since_s;
     q->passed = was->passed;
-}
-
-void changes_begin_alone(struct changes *q, uint64_t id, const struct changes *was, uint64_t epoch)
-{
-    for (uint8_t i = 0; i < q->count; i++)
-        q->items[i].is_planned = q->items[i].id == id;
-    q->step = CHANGE_COPY;
-    q->step_epoch = q->changed_epoch = epoch;
-    q->since_epoch = was->since_epoch ?: epoch;
-    q->since_s = was->since_s;
-    q->passed = (struct change_passed){0};
 }
 
 void changes_again(struct changes *q, uint64_t id, uint64_t epoch)

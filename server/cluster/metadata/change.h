@@ -22,8 +22,8 @@
  * change, CATCH_UP, waits until the member is back and then gives it the ranges in the usual way. A
  * member that is to give up ranges is never skipped, because it may have the only copy of a write.
  *
- * While a keyspace needs spares (keyspace_needs_spares()), there is always a plan, so that they
- * keep their copies. No node joins, leaves or moves meanwhile, because that would replace spares.
+ * While a keyspace has spares (replication_needs_spares()), no node joins, leaves or moves, because
+ * that would replace them. They keep their copies without a plan, so that keyspace is not purged.
  *
  * These are pure functions of the queue: how an entry of the metadata log changes it, and which
  * nodes own tokens. server/control/control_moves.c decides what each step waits for. */
@@ -76,8 +76,7 @@ struct changes {
     /* Of the entry that brought the step; of the last entry that changed queue or step; of the
      * first COPY since which there has always been a plan. 0: none. */
     uint64_t step_epoch, changed_epoch, since_epoch;
-    /* The wall clock at that first COPY: no purge horizon that goes by the clock moves past it. It
-     * is 0 from changes_begin_alone() until the next step. */
+    /* The wall clock at that first COPY: no purge horizon that goes by the clock moves past it. */
     int64_t since_s;
     struct change_passed passed; /* by the plan */
 };
@@ -146,9 +145,8 @@ err_t changes_accept_loss(struct changes *q, uint64_t id, uint64_t epoch) MUST_U
  * the plan goes on from COPY, and what was copied since it began stays good. was: the queue of
  * before. */
 void changes_take_over(struct changes *q, const struct changes *was, uint64_t epoch);
-/* Makes that change the whole plan, in the step COPY. It goes on from the plan of `was`, if that
- * queue had one, so what was copied since stays good. */
-void changes_begin_alone(struct changes *q, uint64_t id, const struct changes *was, uint64_t epoch);
+/* Has all changes wait again. */
+void changes_suspend(struct changes *q, uint64_t epoch);
 /* What a planned change is about has changed: the plan, if it is part of it, begins anew with
  * COPY. */
 void changes_again(struct changes *q, uint64_t id, uint64_t epoch);

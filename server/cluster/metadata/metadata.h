@@ -322,8 +322,6 @@ struct metadata_supply {
 struct metadata_supply metadata_supply_without(const struct metadata_state *s,
                                                const struct replication *r,
                                                const struct metadata_member *gone);
-/* True if some keyspace needs spares, and the cluster uses them. */
-bool metadata_needs_spares(const struct metadata_state *s);
 /* True if r places a replica on a member that is neither joining nor leaving according to q. */
 bool metadata_has_replica(const struct metadata_state *s, const struct changes *q,
                           const struct replication *r);

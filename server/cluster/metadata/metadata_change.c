@@ -234,28 +234,12 @@ err_t metadata_follow_schema(struct metadata_state *s, const struct schema *befo
     return err == OK ? OK : unfit(fail, "too many changes of membership wait");
 }
 
-bool metadata_needs_spares(const struct metadata_state *s)
-{
-    const struct keyspace *ks;
-    if (s->features < FEATURE_SPARES || !(s->schema->marks & SCHEMA_HAS_ASKED))
-        return false;
-    for (size_t i = 0; (ks = schema_next_keyspace(s->schema, &i));)
-        if (keyspace_needs_spares(ks))
-            return true;
-    return false;
-}
-
-void metadata_keep_spares(struct metadata_state *s, const struct changes *was)
+void metadata_keep_spares(struct metadata_state *s)
 {
     struct changes *q = &s->changes;
-    const struct change *place = change_of_keyspaces(q);
-    if (place == NULL || place->is_planned || !metadata_needs_spares(s))
-        return;
-    bool loses_them = q->step == CHANGE_WAITING;
-    for (uint8_t i = 0; i < q->count; i++)
-        loses_them |= q->items[i].is_planned && change_replaces_spares(&q->items[i]);
-    if (loses_them)
-        changes_begin_alone(q, place->id, was, s->epoch);
+    for (uint8_t i = 0; s->schema->marks & SCHEMA_HAS_SPARES && i < q->count; i++)
+        if (q->items[i].is_planned && change_replaces_spares(&q->items[i]))
+            changes_suspend(q, s->epoch);
 }
 
 err_t metadata_apply_step(struct metadata_state *s, struct cur *c, struct fail *fail)

@@ -201,8 +201,7 @@ err_t metadata_state_apply(struct metadata_state *s, struct bytes entry,
         metadata_state_unref(next);
         return err;
     }
-    if (s)
-        metadata_keep_spares(next, &s->changes);
+    metadata_keep_spares(next);
     *out = next;
     return OK;
 }

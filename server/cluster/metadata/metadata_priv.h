@@ -73,9 +73,8 @@ err_t metadata_apply_step(struct metadata_state *s, struct cur *c, struct fail *
 err_t metadata_apply_cancel(struct metadata_state *s, struct cur *c, struct fail *fail) MUST_USE;
 err_t metadata_apply_accept_loss(struct metadata_state *s, struct cur *c,
                                  struct fail *fail) MUST_USE;
-/* After each entry: keeps a plan under way in which spares keep their copies, if any are needed.
- * was: the queue before the entry. */
-void metadata_keep_spares(struct metadata_state *s, const struct changes *was);
+/* After each entry: suspends a plan that would replace spares. */
+void metadata_keep_spares(struct metadata_state *s);
 /* After the schema has changed: queues the change of those keyspaces that ask for another
  * replication, begins it anew where they ask for yet another one, or takes it out. */
 err_t metadata_follow_schema(struct metadata_state *s, const struct schema *before,

@@ -32,6 +32,9 @@ struct mover {
     int64_t pass_us; /* how long the last pass took; 0: there was none */
     /* When the current pass began, and the last one that has copied everything; or 0. */
     struct wall_us pass_began_at, copied_until;
+    /* Spares from after this epoch have got nothing but the writes of clients. */
+    uint64_t streamed_epoch;
+    bool has_few_rows; /* of the command that runs */
     uint64_t bytes;
     struct move_progress progress; /* without the command that runs */
     struct mono_us say_due;
@@ -123,6 +126,7 @@ static void end_pass(struct mover *m)
     forget_view(m);
     m->pass_us = us + 1;
     m->copied_until = m->pass_began_at;
+    m->streamed_epoch = m->step_epoch;
     if (m->kind == MOVE_COPY && us > SHORT_PASS_US && (before == 0 || us < before / 2))
         begin_pass(m);
 }
@@ -134,6 +138,8 @@ static void over(void *ctx, const struct repair_command_info *info)
     struct mover *m = ctx;
     m->running = 0;
     m->bytes += info->progress.bytes_moved;
+    if (m->has_few_rows && info->state != REPAIR_COMMAND_COMPLETED && info->progress.bytes_moved)
+        m->streamed_epoch = view_of(m)->epoch;
     if (!m->is_late)
         move_progress_add(&m->progress, m->repairer, info);
     if (m->is_late)
@@ -144,7 +150,7 @@ static void over(void *ctx, const struct repair_command_info *info)
         m->due.us = now_of(m).mono.us + AGAIN_US;
 }
 
-static void move_keyspace(struct mover *m, struct bytes keyspace)
+static void move_keyspace(struct mover *m, const struct keyspace *ks)
 {
     struct arena arena;
     struct repair_options o;
@@ -154,11 +160,13 @@ static void move_keyspace(struct mover *m, struct bytes keyspace)
     repair_options_init(&o, &arena);
     o.incremental = true;
     o.job_threads = REPAIR_JOB_THREADS_MAX; /* most of the time is that of the way to others */
-    struct repairer_command c = {.keyspace = keyspace,
+    m->has_few_rows = m->kind == MOVE_COPY && ks->spares_epoch > m->streamed_epoch;
+    struct repairer_command c = {.keyspace = ks->name,
                                  .options = &o,
                                  .automatic = true,
                                  .move = m->kind,
                                  .equal_until = m->copied_until,
+                                 .has_few_rows = m->has_few_rows,
                                  .over = over,
                                  .ctx = m};
     struct fail fail = {.arena = &arena};
@@ -178,7 +186,7 @@ static void go_on(struct mover *m)
         m->after = m->next;
         const struct keyspace *ks = schema_next_keyspace(m->view->schema, &m->after);
         if (ks)
-            move_keyspace(m, ks->name);
+            move_keyspace(m, ks);
         else
             end_pass(m);
     }
@@ -309,6 +317,7 @@ void mover_new(struct shard *s, struct repairer *r)
     struct mover *m = xcalloc(1, sizeof *m);
     m->part.calls = &calls;
     m->sender.reply = told;
+    m->streamed_epoch = s->host.coord.view->epoch;
     m->shard = s;
     m->repairer = r;
     shard_add_part(s, &m->part);

@@ -50,7 +50,7 @@ static void place(struct metadata_state *s, const char *class, const char *name,
                             : schema_alter_keyspace(s->schema, ks, false, &with, &env, &c, &fail),
                      OK);
     struct schema *next =
-        is_new ? schema_ref(c.schema) : schema_ask_replication(s->schema, c.schema, ks);
+        is_new ? schema_ref(c.schema) : schema_ask_replication(s->schema, c.schema, ks, 0);
     schema_unref(c.schema);
     schema_unref(s->schema);
     s->schema = next;

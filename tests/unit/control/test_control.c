@@ -1086,8 +1086,13 @@ static void test_a_plan_goes_back_to_waiting(void **state)
     end(c);
 }
 
-/* Spares keep their copies only while some plan is under way without a break. A join gives way to
- * the new replication, and that gives way to the removal of a node for which it waits. */
+static uint64_t spares_epoch(const struct metadata *m)
+{
+    return schema_keyspace(metadata_current(m)->schema, bytes_str("k"))->spares_epoch;
+}
+
+/* A join gives way to the new replication. That waits for a node without a plan, so other keyspaces
+ * are purged, and gives way to the node's removal. */
 static void test_a_raise_from_one_replica_has_no_break(void **state)
 {
     (void)state;
@@ -1101,21 +1106,25 @@ static void test_a_raise_from_one_replica_has_no_break(void **state)
     const struct metadata *m = c->nodes[0].control->metadata;
     start(c, 4);
     UNTIL(c, step_of(c) == CHANGE_COPY, 20);
-    uint64_t since = metadata_current(m)->changes.since_epoch;
     c->nodes[3].silent = true;
     UNTIL(c, !seen(c, 0, 3)->up, 20);
     assert_int_equal(change(c, 0,
                             "ALTER KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
                             "'replication_factor': 3}"),
                      OK);
-    assert_true(change_of_keyspaces(&metadata_current(m)->changes)->is_planned);
+    uint64_t since = spares_epoch(m);
+    assert_int_equal(since, metadata_current(m)->epoch);
+    for (int ms = 0; ms < 5000; ms++) {
+        assert_int_equal(metadata_current(m)->changes.since_epoch, 0);
+        step(c, 1000);
+    }
     control_ask(c->nodes[0].control, c->now, METADATA_CHANGE,
                 &(struct change){
                     .kind = CHANGE_REMOVE, .member = seen(c, 0, 3)->number, .loss_accepted = true});
     carry(c, 0);
-    for (int ms = 0; metadata_needs_spares(metadata_current(m)); ms++) {
+    for (int ms = 0; spares_epoch(m); ms++) {
         const struct changes *q = &metadata_current(m)->changes;
-        assert_true(ms < 60000 && q->since_epoch == since);
+        assert_true(ms < 60000 && spares_epoch(m) == since);
         assert_true(q->items[0].kind == CHANGE_JOIN && !q->items[0].is_planned);
         do_parts(c);
         step(c, 1000);

@@ -86,7 +86,9 @@ static void test_all_pairs(void **state)
         begin(&from, pair / COUNT);
         begin(&to, pair % COUNT);
         keyspace_of(&from)->asked = keyspace_of(&to)->replication;
-        from.schema->marks |= SCHEMA_HAS_ASKED;
+        keyspace_of(&from)->spares_epoch =
+            replication_needs_spares(&keyspace_of(&from)->replication, &keyspace_of(&from)->asked);
+        from.schema->marks |= SCHEMA_HAS_SPARES;
         cluster_set_up(&from, UINT32_MAX);
         for (size_t i = 0; i < sizeof levels / sizeof *levels; i++)
             if (fewest_copies(&to, levels[i]))
@@ -104,6 +106,7 @@ static void test_a_node_that_is_alone_has_no_second_copy(void **state)
     begin(&to, 3);
     struct keyspace *ks = keyspace_of(&from);
     ks->asked = keyspace_of(&to)->replication;
+    ks->spares_epoch = 1;
     assert_int_equal(coord_check(CL_QUORUM, ks, &from.topology, true, NULL), ERR_UNAVAILABLE);
     assert_int_equal(coord_check(CL_QUORUM, ks, &from.topology, false, NULL), OK);
     assert_int_equal(coord_check(CL_ONE, ks, &from.topology, true, NULL), OK);

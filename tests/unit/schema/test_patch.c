@@ -77,7 +77,7 @@ static err_t alter_keyspace(const struct schema *s, struct bytes ks,
     if (change->schema == NULL || prng_below(r, 2))
         return OK;
     struct schema *at_once = change->schema;
-    change->schema = schema_ask_replication(s, at_once, ks);
+    change->schema = schema_ask_replication(s, at_once, ks, prng_below(r, 3));
     schema_unref(at_once);
     return OK;
 }

@@ -282,6 +282,27 @@ static void test_forget(void **state)
     horizons_free(h);
 }
 
+/* Spares keep their copies without a plan, and get no deletion that needs only one replica. */
+static void test_spares(void **state)
+{
+    (void)state;
+    struct horizons *h = horizons_new();
+    struct keyspace raised = replicated;
+    raised.spares_epoch = 9;
+    const enum tombstone_gc_mode modes[] = {TOMBSTONE_GC_REPAIR, TOMBSTONE_GC_TIMEOUT,
+                                            TOMBSTONE_GC_IMMEDIATE, TOMBSTONE_GC_TTL};
+    for (size_t i = 0; i < sizeof modes / sizeof *modes; i++) {
+        struct table t = table_of(&raised, modes[i]), other = table_of(&replicated, modes[i]);
+        horizons_repaired(h, &t.id, TOKEN_MIN, TOKEN_MAX, 70000);
+        assert_true(for_purge(h, &other, some, 80000) > 0);
+        assert_true(for_purge(h, &t, some, 80000) == INT64_MIN);
+        assert_true(horizon_of_range(h, &t, TOKEN_MIN, TOKEN_MAX, 80000, NULL) == INT64_MIN);
+        assert_true(horizon_forced(h, &t, some, 70000, 80000) == INT64_MIN);
+        assert_int_equal(horizon_why_kept(h, &t, some, 1, true, 80000).reason, KEPT_STANDING);
+    }
+    horizons_free(h);
+}
+
 /* While members change nothing moves; then all that was repaired meanwhile counts. */
 static void test_standing(void **state)
 {
@@ -348,7 +369,8 @@ int main(void)
         cmocka_unit_test(test_modes),     cmocka_unit_test(test_holds),
         cmocka_unit_test(test_intervals), cmocka_unit_test(test_bounded),
         cmocka_unit_test(test_forget),    cmocka_unit_test(test_standing),
-        cmocka_unit_test(test_reasons),   cmocka_unit_test(test_outlived),
+        cmocka_unit_test(test_spares),    cmocka_unit_test(test_reasons),
+        cmocka_unit_test(test_outlived),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
