@@ -7,6 +7,9 @@
 
 #include <stdlib.h>
 
+/* Writes that no others have followed for so long get a mark of their own. */
+enum { MARK_US = 1000 * 1000 };
+
 static void tell_room(struct log_writer *w)
 {
     struct room *room = w->node->room;
@@ -20,7 +23,7 @@ static void tell_room(struct log_writer *w)
 void log_writer_init(struct log_writer *w, const struct node *node, struct commitlog *log,
                      const uint64_t *flushed_seq)
 {
-    *w = (struct log_writer){.node = node, .log = log};
+    *w = (struct log_writer){.node = node, .log = log, .mark_due = MONO_NEVER};
     size_t n = node->topology.shards;
     w->flushed_seq = xmalloc(n * sizeof *w->flushed_seq);
     memcpy(w->flushed_seq, flushed_seq, n * sizeof *w->flushed_seq);
@@ -99,6 +102,9 @@ void log_writer_append(struct log_writer *w)
     for (size_t more = 1; err == ERR_DISK_FULL && more > 0; appended += more)
         err = append_from_reserve(w, w->batches + appended, count - appended, &more);
     w->dirty |= appended > 0;
+    w->lacks_mark |= appended > 0;
+    if (appended > 0)
+        w->mark_due = MONO_NEVER;
     if (err == OK || err == ERR_DISK_FULL || err == ERR_BUSY)
         sort_arrived(w, appended, err);
     else
@@ -372,11 +378,22 @@ static void overlap_and_answer(struct log_writer *w, struct now now)
         sync_and_answer(w);
 }
 
+static void mark_if_idle(struct log_writer *w, struct now now)
+{
+    if (now.mono.us < w->mark_due.us || w->failed != OK)
+        return;
+    w->mark_due = MONO_NEVER;
+    w->lacks_mark = false;
+    w->failed = commitlog_mark(w->log, &w->fail);
+    w->dirty = true;
+}
+
 void log_writer_end_turn(struct log_writer *w, struct now now)
 {
     if (w->asks.head)
         answer_asks(w, now);
     log_writer_append(w);
+    mark_if_idle(w, now);
     if (w->failed == OK && w->node->sync_mode == SYNC_PERIODIC)
         go_on_writing(w, now);
     else if (w->failed == OK && w->node->job_threads.log)
@@ -385,6 +402,8 @@ void log_writer_end_turn(struct log_writer *w, struct now now)
         sync_and_answer(w);
     if (w->failed != OK)
         return;
+    if (w->lacks_mark && w->mark_due.us == MONO_NEVER.us && !w->dirty && !is_syncing(w))
+        w->mark_due.us = now.mono.us + MARK_US;
     if (w->asks.head) /* it may have waited for this turn's sync */
         answer_asks(w, now);
     press(w);
@@ -397,8 +416,8 @@ void log_writer_end_turn(struct log_writer *w, struct now now)
 struct mono_us log_writer_deadline(const struct log_writer *w)
 {
     if (w->node->sync_mode != SYNC_PERIODIC)
-        return w->appended.head && !is_syncing(w) ? (struct mono_us){0} : MONO_NEVER;
+        return w->appended.head && !is_syncing(w) ? (struct mono_us){0} : w->mark_due;
     if (!w->dirty || is_syncing(w))
-        return MONO_NEVER;
+        return w->mark_due;
     return (struct mono_us){w->synced_at.us + w->node->sync_period_us};
 }

@@ -22,6 +22,9 @@ struct log_writer {
     uint64_t *flushed_seq;
     /* Something was appended since the last sync began. */
     bool dirty;
+    /* No mark follows the last records. Once they are synced, one is due (commitlog_mark()). */
+    bool lacks_mark;
+    struct mono_us mark_due;
     /* In periodic mode: something was not synced when the last turn ended. */
     bool was_dirty;
     /* The job thread has a sync if the two counts differ. It began at sync_began. */

@@ -673,6 +673,15 @@ void commitlog_next_end(struct commitlog *l)
         l->next_failed = l->next.header.number;
 }
 
+err_t commitlog_mark(struct commitlog *l, struct fail *fail)
+{
+    struct segment *s = l->current ? &l->segments[l->segments_count - 1] : NULL;
+    if (s == NULL || l->synced_end == l->marked_end || s->bytes - s->end < LOG_MARK_BYTES)
+        return OK;
+    err_t err = write_batches(l, NULL, 0, fail);
+    return err == ERR_DISK_FULL ? OK : err;
+}
+
 err_t commitlog_finish(struct commitlog *l, struct fail *fail)
 {
     /* One that was under way when the threads ended. */
@@ -682,17 +691,7 @@ err_t commitlog_finish(struct commitlog *l, struct fail *fail)
         return OK;
     commitlog_checkpoint_prepare(l, true);
     commitlog_checkpoint_write(l);
-    struct segment *s = &l->segments[l->segments_count - 1];
-    if (l->synced_end == l->marked_end || s->bytes - s->end < LOG_MARK_BYTES)
-        return OK;
-    l->write.n = 0;
-    log_mark_put(&l->write, l->synced_end);
-    ensure(log_batch_seal(l->write.p, l->write.n, &s->header, s->end));
-    if (disk_write(l->current, s->end, buf_bytes(&l->write)) != OK)
-        return final_error(l, fail, "a write");
-    l->marked_end = l->synced_end;
-    s->end += l->write.n;
-    return OK;
+    return commitlog_mark(l, fail);
 }
 
 static bool segment_flushed(const struct commitlog *l, const struct segment *s,

@@ -160,6 +160,9 @@ struct commitlog_next;
 struct commitlog_next *commitlog_next_begin(struct commitlog *l);
 void commitlog_next_run(struct commitlog_next *n);
 void commitlog_next_end(struct commitlog *l);
+/* Notes in the log how far it is synced, so that a replay can tell damage to the last records from
+ * a write that a crash has cut short. Any append does that too. Without room it does nothing. */
+err_t commitlog_mark(struct commitlog *l, struct fail *fail) MUST_USE;
 /* Syncs, and notes in the log that it did, so that the next replay has nothing to write. It is the
  * last call of a process that ends in order. */
 err_t commitlog_finish(struct commitlog *l, struct fail *fail) MUST_USE;

@@ -159,6 +159,48 @@ static void end_sync(void)
     give_back(&f.sync);
 }
 
+/* The last writes get their mark, which is synced too. */
+static void become_idle(void)
+{
+    for (int turns = 0; log_writer_deadline(&f.writer).us != MONO_NEVER.us; turns++) {
+        assert_true(turns < 2);
+        f.now.mono = log_writer_deadline(&f.writer);
+        assert_int_equal(turn(), 0);
+        if (f.sync) {
+            end_sync();
+            assert_int_equal(turn(), 0);
+        }
+    }
+}
+
+static err_t count_record(void *count, uint32_t, uint64_t, struct bytes)
+{
+    ++*(int *)count;
+    return OK;
+}
+
+static void test_damage_to_the_last_write_of_an_idle_log_is_found(void **state)
+{
+    (void)state;
+    struct disk *disk = disk_sim_disk(f.disk);
+    struct disk_file *file;
+    int count = 0;
+    f.node.sync_mode = SYNC_GROUP;
+    send_batch(0, 1000);
+    assert_int_equal(turn(), 1);
+    become_idle();
+    struct commitlog_position end;
+    char path[64];
+    assert_true(commitlog_synced_end(f.log, &end));
+    snprintf(path, sizeof path, "log/commitlog-%020llu.log", (unsigned long long)end.segment);
+    assert_int_equal(disk->ops->open(disk, path, false, &file), OK);
+    assert_int_equal(disk->ops->write(file, end.offset - 500, bytes_str("x")), OK);
+    disk->ops->close(file);
+    struct commitlog *log = open_log(f.disk, false);
+    assert_int_equal(commitlog_replay(log, count_record, NULL, &count, &f.fail), ERR_CORRUPT);
+    commitlog_close(log);
+}
+
 static void test_writes_go_on_during_a_sync(void **state)
 {
     (void)state;
@@ -189,7 +231,7 @@ static void test_writes_go_on_during_a_sync(void **state)
     assert_non_null(f.sync);
     end_sync();
     assert_int_equal(turn(), 0);
-    assert_true(log_writer_deadline(&f.writer).us == MONO_NEVER.us);
+    become_idle();
     /* After a quiet hour nothing is behind. */
     f.now.mono.us += 3600ll * SECOND;
     send_batch(0, 100);
@@ -284,7 +326,7 @@ static void test_a_group_is_written_while_the_last_one_is_synced(void **state)
     assert_true(log_writer_deadline(&f.writer).us <= f.now.mono.us);
     assert_int_equal(turn(), 4);
     assert_true(f.messages[0].synced && f.messages[1].synced && f.messages[2].synced);
-    assert_true(log_writer_deadline(&f.writer).us == MONO_NEVER.us);
+    become_idle();
 }
 
 static void test_a_failed_overlapping_sync_answers_nothing(void **state)
@@ -585,6 +627,7 @@ int main(void)
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
     const struct CMUnitTest tests[] = {
         T(test_writes_go_on_during_a_sync),
+        T(test_damage_to_the_last_write_of_an_idle_log_is_found),
         T(test_who_asks_for_a_sync_waits_for_it),
         T(test_a_full_segment_waits_for_its_sync),
         T(test_a_failed_sync_is_final),
