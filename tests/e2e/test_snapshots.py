@@ -189,6 +189,25 @@ def test_a_keyspace_of_many_tables_is_kept(make_node, count):
     assert len(content(c, f'ks.t{count - 1}')) == 1
 
 
+def test_a_missing_volume_of_snapshots_frees_no_rows(make_node):
+    node = make_node('--shards', '1').start()
+    c = node.connect()
+    fill(c, rows=10)
+    before = content(c)
+    c.query('TRUNCATE ks.t')
+    (tag, *_), = listed(node)
+    node.terminate()
+    place = node.directory / 'snapshots'
+    away = place.rename(node.directory / 'away')
+    place.symlink_to(node.directory / 'volume')
+    c = node.start().connect()
+    fill(c, 'other', rows=1)
+    nodetool(node, 'flush')  # it would empty a table that nothing keeps
+    away.rename(node.directory / 'volume')
+    nodetool(node, 'restoresnapshot', '-t', tag)
+    assert content(c) == before
+
+
 def is_overdue(node):
     return 'snapshot_overdue' in subprocess.run([program(), '-p', str(node.admin_port), 'health'],
                                                 capture_output=True, text=True, timeout=60).stdout

@@ -376,6 +376,16 @@ static int is_whole(const struct dirent *e)
     return e->d_name[0] != '.';
 }
 
+/* Directories that the node may not read are those of others, such as lost+found, unless they are
+ * named like an automatic snapshot. */
+static bool may_pass(int error, const char *name)
+{
+    if (error == EACCES)
+        return bytes_starts_with(bytes_str(name), bytes_str("dropped-")) ||
+               bytes_starts_with(bytes_str(name), bytes_str("truncated-"));
+    return error == EMFILE || error == ENFILE || error == ENOMEM || error == EIO;
+}
+
 /* Appends the manifest of a directory to list, if it has one, and the places of its tables to the
  * set `listed`. Returns the errno of a failure that may pass, or 0. */
 static int add_listed(const char *data_directory, const char *directory, struct buf *list,
@@ -384,7 +394,7 @@ static int add_listed(const char *data_directory, const char *directory, struct 
     struct snapshot_manifest m;
     errno = 0;
     if (!read_manifest(directory, list->arena, &m))
-        return errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == EIO ? errno : 0;
+        return may_pass(errno, strrchr(directory, '/') + 1) ? errno : 0;
     snapshot_tables_for_each (t, &m.tables) {
         const char *place = snapshot_links_place(data_directory, &m, t, scratch);
         if (place)
@@ -405,7 +415,10 @@ struct snapshot_list snapshots_list(const char *data_directory, struct arena *a)
     struct names places = snapshot_links_find(data_directory, &scratch);
     const char *top = join(&scratch, data_directory, "snapshots");
     int count = scandir(top, &names, is_whole, compare_names);
-    int error = count < 0 && errno != ENOENT ? errno : 0;
+    int error = count < 0 ? errno : 0;
+    if (error == ENOENT &&
+        lstat(top, &(struct stat){0}) != 0) /* else it links to a missing volume */
+        error = 0;
     for (int i = 0; i < count; i++) {
         const char *directory = join(&scratch, top, names[i]->d_name);
         int own = add_listed(data_directory, directory, &list, &listed, &scratch);
