@@ -60,6 +60,9 @@ static err_t apply_mutation(struct store *s, struct bytes bytes, const struct wr
         return ERR_NOT_FOUND;
     if (!purge_spares_new(t, how->source, m.created) && is_too_old(t, &m, how->source, how->now))
         return how->source == SOURCE_NEW ? ERR_TIMED_OUT : ERR_STALE;
+    if (__builtin_expect(how->source == SOURCE_HINT || how->source == SOURCE_BATCH, 0) &&
+        runs_defer_late_write(s, t, m.token))
+        return ERR_STALE;
     struct table_counter *c = table_counters_of(&s->counters, t->slot);
     c->writes++;
     store_note_period(s, t);

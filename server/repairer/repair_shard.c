@@ -721,7 +721,8 @@ static bool is_alone(void *view, const struct keyspace *ks)
 static err_t hide_what_is_due(const struct shard *s)
 {
     TRY(store_hide_after_lost_writes(s->store));
-    return store_hide_below_lost_runs(s->store, is_alone, s->host.coord.view);
+    return store_judge_holes_again(s->store, s->host.coord.view->epoch, is_alone,
+                                   s->host.coord.view);
 }
 
 static void flush(struct repair_shard *r, struct message_repair *m)

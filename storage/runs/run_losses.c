@@ -63,6 +63,60 @@ bool runs_hide(const struct store *s, const struct table *t, struct run_list *l,
     return hides;
 }
 
+/* How much the rules hide, so that holes can be judged again when the rules get stricter. */
+enum strictness { HIDES_NOTHING, SPARES_UNREPAIRED, HIDES_ALL };
+
+static enum strictness strictness_of(const struct table *t, bool is_alone)
+{
+    return loss_may_uncover(t, LOST_OF_RUN, ROWS_IN_UNREPAIRED_RUN, is_alone) ? HIDES_ALL
+           : loss_may_uncover(t, LOST_OF_RUN, ROWS_IN_LEVEL, is_alone)        ? SPARES_UNREPAIRED
+                                                                              : HIDES_NOTHING;
+}
+
+/* A value of the store's state: the least strictness by which a table's open holes were judged. */
+struct judgement {
+    uint8_t healed[4]; /* of the table's record, be32. It tells these holes from earlier ones */
+    uint8_t strictness;
+};
+struct judgement_key {
+    char name[7];
+    struct uuid table_id;
+};
+
+static struct judgement_key judgement_key(const struct table *t)
+{
+    return (struct judgement_key){{'j', 'u', 'd', 'g', 'e', 'd', '/'}, t->id};
+}
+
+static enum strictness strictness_in(struct bytes stored, const struct level_table *record,
+                                     enum strictness otherwise)
+{
+    const struct judgement *j = (const void *)stored.p;
+    return stored.n == sizeof *j && load_be32(j->healed) == record->blocks.healed ? j->strictness
+                                                                                  : otherwise;
+}
+
+static err_t put_judgement(struct kv_txn *txn, const struct table *t,
+                           const struct level_table *record, enum strictness strictness)
+{
+    struct judgement_key key = judgement_key(t);
+    struct judgement j = {.strictness = strictness};
+    store_be32(j.healed, record->blocks.healed);
+    return store_state_put_in(txn, bytes_of(&key, sizeof key), bytes_of(&j, sizeof j));
+}
+
+err_t runs_note_judged(const struct store *s, struct kv_txn *txn, const struct table *t,
+                       const struct level_table *record)
+{
+    struct judgement_key key = judgement_key(t);
+    struct bytes stored = BYTES_NULL;
+    err_t err = store_state_get_in(txn, bytes_of(&key, sizeof key), &stored);
+    enum strictness now = strictness_of(t, was_told_alone(s, record->kv_slot));
+    if (t->base || (err == OK && strictness_in(stored, record, HIDES_ALL + 1) <= now))
+        return OK;
+    return err == OK || err == ERR_NOT_FOUND ? put_judgement(txn, t, record, now) : err;
+}
+
 static uint64_t key_number(struct token t)
 {
     return (uint64_t)t.value ^ (uint64_t)1 << 63;
@@ -99,6 +153,10 @@ err_t runs_end_writer(const struct store *s, const struct table *t, struct run_l
     if (err != OK || kv_has_met_damage(w->view.map.txn) ||
         (err = entry_map_finish(&w->view.map)) != OK)
         return level_writer_end(w, err);
+    const struct map_loss *losses;
+    if (t && entry_map_losses(&w->view.map, &losses) &&
+        (err = runs_note_judged(s, w->view.map.txn, t, w->table)) != OK)
+        return level_writer_end(w, err);
     struct run_list *l = runs ? run_lists_find(runs, w->table->kv_slot) : NULL;
     struct token_set tokens = l ? new_losses(&w->view.map, l) : (struct token_set){0};
     /* Intact pieces may share the first and the last token with the hole. Reads must fail there
@@ -127,10 +185,18 @@ struct suspect {
 static const struct level_table *record_of_suspect(const struct store *s, const struct table *t)
 {
     const struct level_table *record = t && !s->rebuilding ? catalogue_record(&s->tables, t) : NULL;
-    return record && loss_may_uncover(t, LOST_OF_RUN, ROWS_IN_UNREPAIRED_RUN,
-                                      was_told_alone(s, record->kv_slot))
-               ? record
-               : NULL;
+    return record && strictness_of(t, was_told_alone(s, record->kv_slot)) == HIDES_ALL ? record
+                                                                                       : NULL;
+}
+
+bool runs_defer_late_write(const struct store *s, const struct table *t, struct token token)
+{
+    if (s->rebuilding)
+        return strictness_of(t, false) == HIDES_ALL;
+    if (!store_has_holes(s, t) || !record_of_suspect(s, t))
+        return false;
+    struct store_holes h = store_holes(s, t);
+    return h.from.value <= token.value && token.value <= h.to.value;
 }
 
 void runs_note_suspects(struct store *s)
@@ -284,6 +350,7 @@ static err_t hide_table(struct store *s, struct catalogue *tables, struct kv_txn
         (void)run_list_hide_one(l, i, tokens);
     runs_count_loss(record, l, tokens);
     TRY(run_lists_store(&tables->runs, txn, l));
+    TRY(put_judgement(txn, t, record, strictness_of(t, false)));
     return table_merge_end(&m, txn, table_merge_begin(&m, s, txn, record));
 }
 
@@ -322,23 +389,45 @@ err_t store_hide_after_lost_writes(struct store *s)
     return err;
 }
 
-/* --- Runs that were lost earlier -------------------------------------------------------------- */
+/* --- Holes that were judged by laxer rules ---------------------------------------------------- */
 
-err_t store_hide_below_lost_runs(struct store *s, is_only_replica *is_alone, void *ctx)
+/* The holes of release 0.2.4 have no judgement. The runs may have been swept since the loss, so
+ * nothing is spared. */
+static err_t judge_again(struct store *s, const struct table *t, enum strictness needed)
 {
-    err_t err = OK;
-    for (size_t i = 0; s->holes_mark && err == OK && i < s->tables.runs.count; i++) {
-        const struct run_list *l = &s->tables.runs.items[i];
-        const struct table *t = l->lost.count ? store_table_of_runs(s, l) : NULL;
-        if (t == NULL || !loss_may_uncover(t, LOST_OF_RUN, ROWS_IN_LEVEL, false))
-            continue;
-        struct token_set open =
-            token_set_combine(TOKENS_OF_FIRST_ALONE, &l->lost, &l->hidden.tokens);
-        if (open.count && !is_alone(ctx, t->ks))
-            err = store_is_busy(s) ? ERR_BUSY : hide_tables(s, &t, 1, &open, NULL);
-        token_set_free(&open);
-    }
+    struct arena a;
+    struct bytes stored = BYTES_NULL;
+    struct judgement_key key = judgement_key(t);
+    arena_init(&a, 0);
+    err_t err = store_state_get(s, bytes_of(&key, sizeof key), &a, &stored);
+    bool is_due = strictness_in(stored, catalogue_record(&s->tables, t), HIDES_NOTHING) < needed;
+    arena_free(&a);
+    if (err != ERR_NOT_FOUND)
+        TRY(err);
+    if (!is_due)
+        return OK;
+    if (store_is_busy(s))
+        return ERR_BUSY;
+    struct store_holes h = store_holes(s, t);
+    struct token_set holes = token_set_of(token_before(h.from), h.to);
+    err = hide_tables(s, &t, 1, &holes, NULL);
+    token_set_free(&holes);
     return err;
+}
+
+err_t store_judge_holes_again(struct store *s, uint64_t epoch, is_only_replica *is_alone, void *ctx)
+{
+    const struct table *t;
+    if (s->holes_mark == 0)
+        return OK;
+    const uint64_t now[] = {epoch, s->schema->epoch, s->holes_mark};
+    if (memcmp(now, s->runs.judged_at, sizeof now) == 0)
+        return OK;
+    for (size_t i = 0; (t = schema_next_table(s->schema, NULL, &i));)
+        if (store_has_holes(s, t))
+            TRY(judge_again(s, t, strictness_of(t, is_alone(ctx, t->ks))));
+    memcpy(s->runs.judged_at, now, sizeof now);
+    return OK;
 }
 
 /* --- For repair ------------------------------------------------------------------------------- */

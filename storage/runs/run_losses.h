@@ -23,6 +23,10 @@
  * catalogue. Returns true if that is anything. The caller counts the damage and stores the list. */
 bool runs_hide(const struct store *s, const struct table *t, struct run_list *l,
                enum lost_part lost, const struct token_set *tokens);
+/* Notes by which rules new holes of the table were judged, in the transaction that makes them.
+ * runs_end_writer() does that for those of the level. */
+err_t runs_note_judged(const struct store *s, struct kv_txn *txn, const struct table *t,
+                       const struct level_table *record) MUST_USE;
 /* Makes the tokens a hole of the table, which the next repair has to close. */
 void runs_count_loss(struct level_table *record, struct run_list *l,
                      const struct token_set *tokens);
@@ -36,6 +40,9 @@ err_t runs_end_writer(const struct store *s, const struct table *t, struct run_l
 
 /* Called when there are new holes. It notes the tables whose rows in memory must be hidden. */
 void runs_note_suspects(struct store *s);
+/* True if a hint or a replayed batch has to wait for the refill. The lost part may have covered it,
+ * and the other replicas may purge that tombstone before the refill. */
+bool runs_defer_late_write(const struct store *s, const struct table *t, struct token token);
 /* Appends the tables of the frozen memtable that may have to hide its rows, in a private form. */
 void runs_plan_suspects(struct store *s, struct buf *out);
 struct run_flush;

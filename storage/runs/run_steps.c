@@ -156,7 +156,7 @@ static err_t purge_swept(struct run_job *j, struct table_merge *m, uint64_t work
 /* The lost tokens become a hole of the table, which repair closes. What the other files have there
  * may have been deleted by the lost part, even in a later run: a row can arrive after its
  * tombstone. */
-static void pass_damage(struct run_job *j, struct table_merge *m, struct token to)
+static err_t pass_damage(struct run_job *j, struct table_merge *m, struct token to)
 {
     struct run_list *l = j->slices.list;
     struct run_damage d = run_slices_find_damage(&j->slices, &j->place, to);
@@ -172,6 +172,7 @@ static void pass_damage(struct run_job *j, struct table_merge *m, struct token t
     token_set_free(&lost);
     j->place.in_token = false; /* the part of a partition that was swept may be hidden now */
     j->corrupt_values++;
+    return runs_note_judged(j->store, m->w.view.map.txn, j->table, m->w.table);
 }
 
 /* Reads the next slice, unless the sweep is at the end of its tokens or meets damage. Damage gets a
@@ -187,7 +188,7 @@ static err_t read_slice(struct run_job *j, struct table_merge *m, uint64_t work)
     j->place.done = span.after;
     err_t err = run_slices_next(&j->slices, &j->place, span.to);
     if (err == ERR_CORRUPT && work == 0)
-        pass_damage(j, m, span.to);
+        return pass_damage(j, m, span.to);
     return err == ERR_CORRUPT ? OK : err;
 }
 
@@ -246,6 +247,8 @@ static err_t keep_only_loss(struct run_job *j, struct kv_txn *txn, struct level_
     run_place_copy(&j->place, &j->sweep->place);
     TRY(store_write_begin(j->store, &txn));
     err_t err = level_table_put(txn, t);
+    if (err == OK)
+        err = runs_note_judged(j->store, txn, j->table, t);
     return kv_write_end(txn,
                         err == OK ? run_lists_store(&j->tables.runs, txn, j->slices.list) : err);
 }

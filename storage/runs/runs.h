@@ -95,9 +95,11 @@ bool store_must_hide(struct store *s);
  * stay. ERR_BUSY: a job has its turn. */
 err_t store_hide_after_lost_writes(struct store *s) MUST_USE;
 
-/* Hides the rows below a lost run that were left visible, by release 0.2.4 or under another schema.
- * No repair may read the store before. ERR_BUSY: a job has its turn. */
-err_t store_hide_below_lost_runs(struct store *s, is_only_replica *is_alone, void *ctx) MUST_USE;
+/* Hides the rows in holes that were made under laxer rules: by release 0.2.4, under another schema,
+ * or while the node was the only replica. No repair may read the store before. epoch changes
+ * whenever is_alone() may. ERR_BUSY: a job has its turn. */
+err_t store_judge_holes_again(struct store *s, uint64_t epoch, is_only_replica *is_alone,
+                              void *ctx) MUST_USE;
 /* Returns how much more free disk space the copy of the table's hidden rows waits for, or 0. */
 uint64_t store_hiding_lacks_bytes(const struct store *s, const struct table *t);
 

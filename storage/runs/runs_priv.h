@@ -98,6 +98,8 @@ struct store_runs {
     uint64_t alone[ALONE_WORDS];
     /* True if store_must_hide() was false with the present schema. */
     bool has_judged_losses;
+    /* The epochs of view and schema, and holes_mark, when store_judge_holes_again() last ended. */
+    uint64_t judged_at[3];
     /* The record of the log that runs_note_restored() has noted last since the start, or 0. */
     uint64_t restored_seq;
     /* True while the active memtable has rows from before holes that may have covered them. */

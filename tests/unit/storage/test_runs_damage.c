@@ -337,6 +337,89 @@ static void test_rows_that_arrived_after_the_last_repair(void **state)
     }
 }
 
+/* A run is damaged below one that no repair has seen, which the mode repair spares. */
+static struct bench *spare_a_run(void)
+{
+    struct bench *b = bench_new(RUNS_ALWAYS);
+    replicate(b);
+    put_run(b, 0, KEYS, 1);
+    put_run(b, 0, KEYS, 2);
+    restart(b);
+    put_run(b, 0, KEYS, 3);
+    flip(run_path(b, "1-1.mdb"), size_of(run_path(b, "1-1.mdb")) / 2, PAGE_BYTES);
+    pass_s(b, 60);
+    node_sweep(&b->node);
+    run_all_jobs(b);
+    return b;
+}
+
+static void lower_grace(struct bench *b)
+{
+    struct schema_property grace = {.name = bytes_str("gc_grace_seconds"), .text = bytes_str("90")};
+    struct schema_change change = {0};
+    check_ok(schema_alter_table_options(b->node.schema, table_of(b),
+                                        &(struct schema_properties){&grace, 1}, b->node.now.wall,
+                                        &change, NULL),
+             NULL, "alter");
+    node_use_schema(&b->node, change.schema);
+}
+
+/* The node may have been cut off when the table was altered. */
+static void test_the_rules_get_stricter_after_the_damage(void **state)
+{
+    (void)state;
+    for (int is_altered = 0; is_altered < 2; is_altered++) {
+        struct bench *b = spare_a_run();
+        restart(b);
+        if (is_altered)
+            lower_grace(b);
+        for (uint64_t epoch = 1; epoch < 3; epoch++) { /* it hides only once */
+            check_ok(store_judge_holes_again(b->node.store, epoch, says, &(bool){false}), NULL,
+                     "hide");
+            run_all_jobs(b);
+            (void)store_holes_are_new(b->node.store, b->node.now);
+            if (epoch == 1)
+                put_run(b, 0, KEYS / 2, 4);
+        }
+        close_holes(b, false);
+        assert_rows(b, 0, KEYS / 2, 4);
+        size_t gone = 0;
+        for (size_t key = KEYS / 2; key < KEYS; key++)
+            gone += row_at(b, key) == NO_ROW;
+        assert_int_equal(gone > 0, is_altered);
+        bench_free(b);
+    }
+}
+
+static err_t write_late(struct bench *b, size_t key, enum data_source source)
+{
+    struct write_options how = {WRITE_CLASS_REPEATED, true, source, b->node.now.wall};
+    struct buf m = {0};
+    mutation_begin(&m, table_of(b), b->node.now.wall, bytes_str(b->keys[key]));
+    op_put_partition_deletion(&m, (struct deletion){2, 1});
+    err_t err = store_write_as(b->node.store, buf_bytes(&m), how, &(uint64_t){0}, NULL);
+    buf_free(&m);
+    return err;
+}
+
+/* Where purges do not wait for the refill, hints and batches do. */
+static void test_late_writes_wait_for_the_refill(void **state)
+{
+    (void)state;
+    struct bench *b = lose_run(&(struct token){0});
+    run_all_jobs(b);
+    assert_int_equal(write_late(b, 5, SOURCE_HINT), OK);
+    lower_grace(b);
+    pass_s(b, 60);
+    assert_int_equal(write_late(b, 5, SOURCE_HINT), ERR_STALE);
+    assert_int_equal(write_late(b, 5, SOURCE_BATCH), ERR_STALE);
+    assert_int_equal(write_late(b, 5, SOURCE_NEW), OK);
+    assert_int_equal(write_late(b, 5, SOURCE_REPLICA), OK);
+    close_holes(b, false);
+    assert_int_equal(write_late(b, 5, SOURCE_HINT), OK);
+    bench_free(b);
+}
+
 /* A crash between the note and the hiding loses neither. */
 static void test_lost_writes_hide_replayed_rows(void **state)
 {
@@ -406,13 +489,14 @@ static void test_a_run_was_lost_without_hiding(void **state)
     run_all_jobs(b);
     restart(b);
     for (int is_alone = 1; is_alone >= 0; is_alone--) {
-        check_ok(store_hide_below_lost_runs(b->node.store, says, &(bool){is_alone}), NULL, "hide");
+        check_ok(store_judge_holes_again(b->node.store, 2 - is_alone, says, &(bool){is_alone}),
+                 NULL, "hide");
         run_all_jobs(b);
         assert_int_equal(list_entries(b, &listed), OK);
         assert_int_equal(listed > 0, is_alone);
     }
     put_run(b, 20, 30, 5);
-    check_ok(store_hide_below_lost_runs(b->node.store, says, &(bool){false}), NULL, "hide");
+    check_ok(store_judge_holes_again(b->node.store, 3, says, &(bool){false}), NULL, "hide");
     close_holes(b, false);
     assert_rows(b, 0, 20, NO_ROW);
     assert_rows(b, 20, 30, 5);
@@ -690,6 +774,8 @@ int main(void)
         cmocka_unit_test(test_lost_writes_hide_replayed_rows),
         cmocka_unit_test(test_the_log_loses_a_restore),
         cmocka_unit_test(test_a_run_was_lost_without_hiding),
+        cmocka_unit_test(test_the_rules_get_stricter_after_the_damage),
+        cmocka_unit_test(test_late_writes_wait_for_the_refill),
         cmocka_unit_test(test_hiding_waits_for_room),
         cmocka_unit_test(test_the_level_loses_purged_tombstones),
         cmocka_unit_test(test_late_writes_in_memory),
