@@ -45,6 +45,8 @@ err_t store_format_raise(const struct store *s, struct kv_txn *txn, uint32_t ver
         return ERR_CORRUPT;
     if (err == OK ? load_be32(found.p) >= version : err != ERR_NOT_FOUND)
         return err;
+    if (err == ERR_NOT_FOUND && store_stays_cleared(s))
+        TRY(store_state_put_in(txn, bytes_str(STORE_KEY_CLEARED), bytes_str("")));
     store_be32(format, version);
     store_be32(format + 4, s->options.shard);
     store_be64(format + 8, s->hash_seed);
@@ -56,6 +58,11 @@ void store_allow_file_version(struct store *s, uint32_t version)
     ensure(version <= LEVEL_FORMAT_NEWEST);
     if (version > s->file_version_max)
         __atomic_store_n(&s->file_version_max, version, __ATOMIC_RELAXED);
+}
+
+void store_expect_rollback(struct store *s, bool is_possible)
+{
+    __atomic_store_n(&s->may_roll_back, is_possible, __ATOMIC_RELAXED);
 }
 
 err_t store_write_begin_as(const struct store *s, uint32_t version, struct kv_txn **out)

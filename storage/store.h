@@ -77,6 +77,9 @@ void store_close(struct store *s);
  * 7, and the version that its file has. Opening a store, closing it and store_state_put() leave the
  * file's version as it is. */
 void store_allow_file_version(struct store *s, uint32_t version);
+/* Tells whether release 0.2.4 may write the file again. Tables are not cloned from a file that was
+ * made or compacted meanwhile. */
+void store_expect_rollback(struct store *s, bool is_possible);
 
 /* --- A shard that lacks data --- */
 

@@ -52,6 +52,7 @@ struct store {
     struct kept_list keep;
     struct pending_list pending;
     struct store_runs runs;
+    bool may_roll_back; /* atomic */
     /* Only their own files see the inside of these. */
     struct flush_state *flush;   /* jobs/flush_state.h */
     struct purge_state *purge;   /* jobs/purge_state.h */
@@ -189,6 +190,13 @@ err_t store_state_get_in(struct kv_txn *txn, struct bytes key, struct bytes *val
 /* Gives the transaction's file at least this version, which must not exceed file_version_max. No
  * other function changes a file's version. */
 err_t store_format_raise(const struct store *s, struct kv_txn *txn, uint32_t version) MUST_USE;
+/* A value of the state of a file in which nothing follows a value in its page (kv_clone.h). A new
+ * file gets it if no release that lacks it can write the file later. */
+#define STORE_KEY_CLEARED "cleared"
+static inline bool store_stays_cleared(const struct store *s)
+{
+    return !__atomic_load_n(&s->may_roll_back, __ATOMIC_RELAXED);
+}
 /* Reads which tables are lost (store_rebuilt()). */
 err_t store_lost_load(struct store *s) MUST_USE;
 

@@ -99,6 +99,7 @@ static void forget_records(struct shard *s, const struct schema *schema)
 static void tell_store(struct shard *s, const struct view *v)
 {
     store_allow_file_version(s->store, features_file_version(v->features));
+    store_expect_rollback(s->store, v->features < FEATURE_HIDDEN_ROWS);
     horizons_doubt_clock(s->horizons, v->changes.time_is_unsure);
     horizons_stand(s->horizons, v->changes.since_epoch      ? v->changes.since_s
                                 : v->changes.time_is_unsure ? 0

@@ -143,10 +143,20 @@ static err_t begin_copy_of_table(struct copy_job *j, struct fail *fail)
     return OK;
 }
 
+static bool is_cleared(struct store *s)
+{
+    struct arena a;
+    arena_init(&a, 0);
+    err_t err = store_state_get(s, bytes_str(STORE_KEY_CLEARED), &a, &(struct bytes){0});
+    arena_free(&a);
+    return err == OK;
+}
+
 static err_t begin_table(struct copy_job *j, struct fail *fail)
 {
     const struct store *s = j->store;
-    if (s->options.clones_tables && j->result.bytes_before >= kv_bytes(s->env) / CLONE_TIMES_MAX)
+    if (s->options.clones_tables && j->result.bytes_before >= kv_bytes(s->env) / CLONE_TIMES_MAX &&
+        is_cleared(j->store))
         j->clone = kv_clone_begin(s->env, j->to.directory);
     if (j->clone == NULL && !(s->options.clones_tables && j->to.earlier))
         return begin_copy_of_table(j, fail);
@@ -326,6 +336,11 @@ static err_t swap(struct store *s, struct copy_job *j)
     err_t err = kv_copy_swap(j->copy, &s->env);
     store_reader_open(s);
     store_recount_pages(s);
+    if (err == OK && store_stays_cleared(s) && !is_cleared(s)) {
+        /* Without it, snapshots are copies until the next compaction. */
+        [[maybe_unused]] err_t ignored =
+            store_state_put(s, bytes_str(STORE_KEY_CLEARED), bytes_str(""));
+    }
     return err;
 }
 

@@ -377,6 +377,19 @@ static bool is_far(uintptr_t a, uintptr_t b)
     return a - b + KV_MAP_PAGE_BYTES > 2 * KV_MAP_PAGE_BYTES;
 }
 
+/* LMDB reuses the buffers of pages without clearing them. What follows a value in its one overflow
+ * page would be a part of another slot, which a clone must not have (kv_clone.h). */
+static void copy_value(const struct kv_txn *t, struct bytes key, struct bytes value, uint8_t *to)
+{
+    size_t room = t->env->file.page_bytes - KV_PAGE_HEAD, node_bytes_max = room / 4 * 2 - 2;
+    if (value.n)
+        memcpy(to, value.p, value.n);
+    if (KV_NODE_HEAD + key.n + value.n <= node_bytes_max || value.n >= room)
+        return;
+    ensure(kv_u16(to - KV_PAGE_HEAD + KV_AT_FLAGS) & KV_OVERFLOW);
+    memset(to + value.n, 0, room - value.n);
+}
+
 err_t kv_put(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes value)
 {
     MDB_dbi dbi;
@@ -387,8 +400,7 @@ err_t kv_put(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes val
     int rc = mdb_put(t->txn, dbi, &k, &v, MDB_RESERVE);
     if (rc != MDB_SUCCESS)
         return kv_translate(t->env, rc);
-    if (value.n)
-        memcpy(v.mv_data, value.p, value.n);
+    copy_value(t, key, value, v.mv_data);
     /* A page of the transaction lies where malloc put it: what is a page away is in another one. */
     uintptr_t at = (uintptr_t)v.mv_data;
     if (is_far(at, t->last_put[0])) {
@@ -405,8 +417,10 @@ err_t kv_append(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes 
     ensure(kv_slot_dbi(t, slot, &dbi));
     TRY(kv_guard_change(t, slot, key));
     kv_note(t->env, slot, key);
-    MDB_val k = kv_val_of(key), v = kv_val_of(value);
-    return kv_translate(t->env, mdb_put(t->txn, dbi, &k, &v, MDB_APPEND));
+    MDB_val k = kv_val_of(key), v = {value.n, NULL};
+    TRY(kv_translate(t->env, mdb_put(t->txn, dbi, &k, &v, MDB_APPEND | MDB_RESERVE)));
+    copy_value(t, key, value, v.mv_data);
+    return OK;
 }
 
 void kv_write_expect(struct kv_txn *t, uint64_t pages)

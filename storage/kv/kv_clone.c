@@ -30,6 +30,7 @@ struct kv_clone {
     uint64_t *used, used_count;
     struct kv_path leaf;
     bool is_marked;
+    err_t clearing_err;
     uint64_t page;
     char directory[KV_PATH_BYTES];
 };
@@ -140,11 +141,46 @@ static void mark(struct kv_clone *c, uint64_t first, uint64_t count)
     }
 }
 
+static err_t punch(const struct kv_clone *c, uint64_t first, uint64_t count)
+{
+    size_t page_bytes = c->to->file.page_bytes;
+    return fallocate(c->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)(first * page_bytes),
+                     (off_t)(count * page_bytes)) == 0
+               ? OK
+               : kv_of_errno(errno);
+}
+
+/* The page becomes a hole first. XFS would otherwise set 32 blocks aside to unshare it. */
+static err_t rewrite(const struct kv_clone *c, uint64_t number, struct bytes page)
+{
+    TRY(punch(c, number, 1));
+    ssize_t written = pwrite(c->fd, page.p, page.n, (off_t)(number * page.n));
+    return written == (ssize_t)page.n ? OK : kv_of_errno(written < 0 ? errno : ENOSPC);
+}
+
+/* The free middle of a branch or leaf page may have parts of other slots. No checksum covers it. */
+static void mark_and_clear(struct kv_clone *c, const uint8_t *page)
+{
+    uint64_t number = kv_u64(page);
+    size_t lower = kv_u16(page + KV_AT_LOWER), upper = kv_u16(page + KV_AT_UPPER);
+    if (is_used(c, number) || c->clearing_err != OK)
+        return;
+    mark(c, number, 1);
+    struct buf cleared = {0};
+    buf_put(&cleared, page, c->to->file.page_bytes);
+    memset(cleared.p + lower, 0, upper - lower);
+    if (memcmp(cleared.p, page, cleared.n) != 0)
+        c->clearing_err = rewrite(c, number, buf_bytes(&cleared));
+    buf_free(&cleared);
+}
+
 static const uint8_t *mark_page(struct kv_walk *w, uint64_t number, enum kv_page_flags flags,
                                 enum kv_tree_kind kind)
 {
-    mark((struct kv_clone *)w, number, 1);
-    return kv_page_checked(w->file, number, flags, kind);
+    const uint8_t *page = kv_page_checked(w->file, number, flags, kind);
+    if (page)
+        mark_and_clear((struct kv_clone *)w, page);
+    return page;
 }
 
 static bool mark_value(struct kv_walk *w, uint64_t number, struct bytes value,
@@ -193,7 +229,7 @@ static err_t mark_leaf(struct kv_clone *c)
     struct kv_file *f = &c->to->file;
     struct kv_place *leaf = &c->leaf.places[c->leaf.tree.depth - 1];
     for (const struct kv_place *p = c->leaf.places; p < leaf; p++)
-        mark(c, kv_u64(p->page), 1);
+        mark_and_clear(c, p->page);
     if (leaf > c->leaf.places && leaf[-1].at == 0)
         for (uint32_t i = 1; i < leaf[-1].count; i++)
             kv_pages_ask(f, kv_node_child(kv_page_node(leaf[-1].page, i)), 1);
@@ -204,11 +240,10 @@ static err_t mark_leaf(struct kv_clone *c)
 
 static err_t punch_some(struct kv_clone *c, bool *done)
 {
-    size_t page_bytes = c->to->file.page_bytes;
     struct stat st;
     if (fstat(c->fd, &st) != 0)
         return kv_of_errno(errno);
-    uint64_t pages = (uint64_t)st.st_size / page_bytes;
+    uint64_t pages = (uint64_t)st.st_size / c->to->file.page_bytes;
     uint64_t end = pages - c->page > PUNCH_PAGES ? c->page + PUNCH_PAGES : pages;
     for (int holes = 0; holes < PUNCH_HOLES && c->page < end; holes++) {
         while (c->page < end && is_used(c, c->page))
@@ -216,10 +251,8 @@ static err_t punch_some(struct kv_clone *c, bool *done)
         uint64_t first = c->page;
         while (c->page < end && !is_used(c, c->page))
             c->page++;
-        if (c->page > first &&
-            fallocate(c->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                      (off_t)(first * page_bytes), (off_t)((c->page - first) * page_bytes)) != 0)
-            return kv_of_errno(errno);
+        if (c->page > first)
+            TRY(punch(c, first, c->page - first));
     }
     if (c->page < pages)
         return OK;
@@ -238,7 +271,7 @@ err_t kv_clone_trim(struct kv_clone *c, uint32_t slot, uint32_t small_slot, bool
     for (int i = 0; i < MARK_LEAVES && err == OK && !c->is_marked; i++)
         err = mark_leaf(c);
     kv_work_end();
-    return err;
+    return err == OK ? c->clearing_err : err;
 }
 
 size_t kv_clone_bytes(const struct kv_clone *c)

@@ -5,6 +5,9 @@
  * trimmed: all pages that the wanted slots do not use become holes. The file keeps its length. Its
  * other slots still have names, but cannot be read, and it must not be written any more.
  *
+ * The unused parts of its branch and leaf pages are cleared. Those of values are not looked at:
+ * kv_put() has cleared them, unless release 0.2.4 or an earlier one has written the file.
+ *
  * One thread at a time may work at a clone. Others go on committing to the original. */
 #ifndef STORAGE_KV_KV_CLONE_H
 #define STORAGE_KV_KV_CLONE_H

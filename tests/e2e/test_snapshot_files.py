@@ -15,6 +15,7 @@ import threading
 import pytest
 
 import clusters
+from test_old_directory import DIRECTORIES, extracted
 from test_snapshots import content, directory_of, fill, nodetool
 
 pytestmark = pytest.mark.timeout(300)
@@ -141,6 +142,50 @@ def batches_are_flushed(node):
         stop.set()
         thread.join()
     assert not failures
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize('is_old', [False, True])
+def test_shared_blocks_have_nothing_of_other_tables(make_node, with_reflinks, is_old):
+    """A file that the previous release has written, or may write again, is copied."""
+    if is_old:
+        extracted(DIRECTORIES[0].with_name('v-77b1b329.tar.gz'), with_reflinks)
+    options = ('--hold-new-formats', 'true') if is_old else ('--shards', '1')
+    node = make_node('--cluster-name', 'recorded', '--commitlog-sync', 'periodic', *options,
+                     directory_of_node=with_reflinks / 'data')
+    try:
+        c = node.start().connect()
+        c.query("CREATE KEYSPACE two WITH replication = {'class': 'SimpleStrategy', "
+                "'replication_factor': 1}")
+        values = random.Random(1)
+        for table in 'secret', 'shown':
+            c.query(f'CREATE TABLE two.{table} (k int PRIMARY KEY, v text) '
+                    "WITH compression = {'enabled': false}")
+        for turn in range(6):
+            for table, size in ('secret', 100), ('shown', 3000):
+                insert = c.prepare(f'INSERT INTO two.{table} (k, v) VALUES (?, ?)')
+                for k in range(turn * 600, (turn + 1) * 600):
+                    text = values.randbytes(values.randrange(size)).hex() + table.upper()
+                    c.execute(insert, [struct.pack('>i', k), text.encode()])
+            nodetool(node, 'flush')
+
+        def is_shared(tag):
+            used = used_bytes(with_reflinks)
+            nodetool(node, 'snapshot', '-t', tag, '-kt', 'two.shown')
+            data = b''.join(file.read_bytes() for file in files_below(directory_of(node, tag)))
+            assert b'SHOWN' in data and b'SECRET' not in data
+            is_small = used_bytes(with_reflinks) - used < 4 << 20
+            nodetool(node, 'clearsnapshot', '-t', tag)  # or the next one would link it
+            return is_small
+
+        assert is_shared('first') != is_old
+        nodetool(node, 'compact')
+        assert is_shared('held') != is_old
+        nodetool(node, 'releaseformats')
+        nodetool(node, 'compact')
+        assert is_shared('released')
+    finally:
+        node.terminate()
 
 
 @pytest.mark.slow
