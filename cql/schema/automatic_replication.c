@@ -56,12 +56,22 @@ bool replication_put_kept(const struct replication *r,
     return any;
 }
 
+bool automatic_replication_is_default(const struct schema_properties *with,
+                                      const struct schema_env *env)
+{
+    const struct option_map *r;
+    if (properties_map(with, "replication", &r, NULL) != OK || r == NULL || r->count != 1)
+        return false;
+    struct bytes class = option_map_get_str(r, "class");
+    return env->default_rf <= 1 && env->datacenters_count == 1 && class.n &&
+           memmem(class.p, class.n, "NetworkTopology", strlen("NetworkTopology"));
+}
+
 err_t automatic_replication_take(struct schema_properties *with, struct arena *a, bool *is_on_out,
                                  struct fail *fail)
 {
     struct schema_property *others = arena_array(a, struct schema_property, with->count);
     size_t count = 0;
-    *is_on_out = false;
     TRY(properties_bool(with, AUTOMATIC_REPLICATION_OPTION, is_on_out, fail));
     for (size_t i = 0; i < with->count; i++)
         if (!bytes_equal_str(with->items[i].name, AUTOMATIC_REPLICATION_OPTION))

@@ -34,7 +34,10 @@ bool replication_put_kept(const struct replication *r,
                           bool (*keeps)(const void *ctx, struct bytes dc), const void *ctx,
                           struct buf *out);
 
-/* Removes the option from the properties of a statement. *is_on_out is false if it is absent. */
+/* True if a new keyspace gets the option without asking: it names no factor, and can have it. */
+bool automatic_replication_is_default(const struct schema_properties *with,
+                                      const struct schema_env *env);
+/* Removes the option from the properties of a statement. *is_on_out stays if it is absent. */
 err_t automatic_replication_take(struct schema_properties *with, struct arena *a, bool *is_on_out,
                                  struct fail *fail) MUST_USE;
 /* Sets the option of a keyspace. step->schema is NULL if nothing changes. Returns ERR_CONFIG if its

@@ -45,6 +45,19 @@ def test_more_replicas_need_no_repair(make_cluster):
     cluster.moved()
 
 
+@pytest.mark.slow
+def test_a_keyspace_without_a_factor_follows_the_nodes(make_cluster):
+    cluster = make_cluster({'dc1': 3}, 'num_tokens=4', 'shards=1', start=False)
+    cluster.start(*cluster.nodes[:2])
+    session = cluster.session(cluster.nodes[0])
+    session.execute("CREATE KEYSPACE ks WITH replication = {'class': 'NetworkTopologyStrategy'}")
+    assert shown(session) == '2'
+    cluster.start(cluster.nodes[2])
+    clusters.eventually(lambda: shown(session) == '3', 60)
+    session.execute("CREATE KEYSPACE simple WITH replication = {'class': 'SimpleStrategy'}")
+    assert "'replication_factor': '3'" in session.execute('DESCRIBE simple').one().create_statement
+
+
 def alter(session, factors, strategy='NetworkTopologyStrategy'):
     """Returns the warnings."""
     text = f"ALTER KEYSPACE ks WITH replication = {{'class': '{strategy}', {factors}}}"

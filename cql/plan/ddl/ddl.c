@@ -123,10 +123,11 @@ static err_t keyspace_statement(struct ddl *d, const struct ast_statement *st)
     const struct ast_keyspace *k = &st->keyspace;
     struct schema_properties with;
     struct schema_change step;
-    bool is_automatic;
     if (st->kind == AST_DROP_KEYSPACE)
         return schema_drop_keyspace(d->schema, k->name.text, k->if_exists, d->change, d->fail);
     TRY(ddl_properties(d, &k->with, &with));
+    bool is_automatic =
+        st->kind == AST_CREATE_KEYSPACE && automatic_replication_is_default(&with, d->env);
     TRY(automatic_replication_take(&with, d->arena, &is_automatic, d->fail));
     TRY((st->kind == AST_CREATE_KEYSPACE ? schema_create_keyspace : schema_alter_keyspace)(
         d->schema, k->name.text, k->if_exists, &with, d->env, d->change, d->fail));

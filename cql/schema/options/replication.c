@@ -5,6 +5,7 @@
  * is executed and keeps only the result; datacenters with factor 0 are left out. */
 #include "cql/schema/options/replication_priv.h"
 
+#include "cql/schema/automatic_replication.h"
 #include "cql/schema/options/options_priv.h"
 
 #define LOCATOR "org.apache.cassandra.locator."
@@ -105,27 +106,28 @@ bool replication_is_factor_or_class(struct bytes key)
     return bytes_equal_str(key, "replication_factor") || bytes_equal_str(key, "class");
 }
 
-static struct bytes default_factor(struct arena *a, const struct schema_env *env)
+/* For so many nodes, unless the operator has raised default_keyspace_rf. */
+static struct bytes default_factor(struct arena *a, const struct schema_env *env, int nodes_count)
 {
-    return arena_printf(a, "%d", env->default_rf ? env->default_rf : 1);
+    return arena_printf(a, "%d",
+                        env->default_rf > 1 ? env->default_rf
+                                            : automatic_replication_factor((uint32_t)nodes_count));
 }
 
 /* replication_factor → every known datacenter that is not named; an ALTER leaves the datacenters
  * that it does not name. The class alone means the datacenters of before, or for a new keyspace
- * default_keyspace_rf in every datacenter. */
+ * the default factor in every datacenter. */
 static void expand(struct arena *a, struct option_map *m, const struct option_map *previous,
                    const struct schema_env *env)
 {
     struct bytes key = bytes_str("replication_factor");
     struct bytes factor = option_map_get(m, key);
+    bool has_only_class = m->count == 1;
     if (factor.p)
         option_map_del(m, key);
-    else if (m->count == 1) { /* only the class */
-        factor = previous ? option_map_get(previous, key) : BYTES_NULL;
-        if (!factor.p)
-            factor = default_factor(a, env);
-    }
-    if (factor.p && previous)
+    else if (has_only_class && previous)
+        factor = option_map_get(previous, key);
+    if ((factor.p || has_only_class) && previous)
         for (size_t i = 0; i < previous->count; i++)
             if (!replication_is_factor_or_class(previous->items[i].key) &&
                 !has(m, previous->items[i].key))
@@ -138,6 +140,11 @@ static void expand(struct arena *a, struct option_map *m, const struct option_ma
             if (!has(m, env->datacenters[i]))
                 option_map_put(a, m, env->datacenters[i], text);
     }
+    for (size_t i = 0; has_only_class && !factor.p && i < env->datacenters_count; i++)
+        if (!has(m, env->datacenters[i]))
+            option_map_put(
+                a, m, env->datacenters[i],
+                default_factor(a, env, env->datacenters_nodes ? env->datacenters_nodes[i] : 1));
     for (size_t i = m->count; i-- > 0;)
         if (bytes_equal_str(m->items[i].value, "0"))
             option_map_del(m, m->items[i].key);
@@ -195,7 +202,8 @@ err_t replication_make(struct arena *a, const struct option_map *given,
         struct bytes key = bytes_str("replication_factor");
         struct bytes factor = previous ? option_map_get(&previous->options, key) : BYTES_NULL;
         if (!has(&out->options, key))
-            option_map_put(a, &out->options, key, factor.p ? factor : default_factor(a, env));
+            option_map_put(a, &out->options, key,
+                           factor.p ? factor : default_factor(a, env, env->nodes_count));
         /* Only the factor is a number: an unknown option is reported before it is read as one. */
         int32_t checked;
         TRY(parse_factor(option_map_get(&out->options, key), &checked, fail));
