@@ -7,7 +7,8 @@
 
 enum { SAY_US = 1000 * 1000 };
 
-bool authorize_any_masks(const struct execute_host *h)
+/* True if some role may see masks: they are in force, and a table has one. */
+static bool authorize_any_masks(const struct execute_host *h)
 {
     const struct execute_access *a = h->access;
     return a && a->authorizes && !a->only_counts && h->schema->marks & SCHEMA_HAS_MASKS;

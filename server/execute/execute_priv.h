@@ -308,8 +308,6 @@ err_t authorize_import(struct request *r) MUST_USE;
 bool authorize_masks(const struct request *r, const struct statement *s);
 /* The same for the masked columns of a table. */
 bool authorize_masks_table(const struct request *r, const struct table *t);
-/* True if some role may see masks: they are in force, and a table has one. */
-bool authorize_any_masks(const struct execute_host *h);
 /* Returns what tells which rows of s's table, which is made, r's client may see; NULL: all. */
 const struct select_guard *authorize_rows(struct request *r, const struct statement *s);
 /* Statements about roles: those that change something go to control, by way of access_change(),

@@ -77,20 +77,16 @@ static void note(struct request *r, struct mono_us at, enum trace_step step, str
         .at = at, .step = (uint8_t)step, .text = text, .a = a, .b = b, .endpoint = r->host->shard};
 }
 
-/* Every role may read the traces. So they have no values of a statement on a table with masked
- * columns, or of one whose tables are unknown (s is NULL). */
-static bool hides_values(const struct request *r, const struct statement *s)
+/* Every role may read the traces, on any node. So they have no values once there are roles. */
+static bool hides_values(const struct request *r)
 {
-    bool has_masks = s == NULL || (s->table && s->table->has_masks);
-    for (size_t i = 0; s && i < statement_tables_count(s); i++)
-        has_masks |= statement_table(s, i)->has_masks;
-    return has_masks && authorize_any_masks(r->host);
+    return r->host->coord.view->access != NULL;
 }
 
 static struct bytes traced_text(struct request *r, const struct statement *s, struct bytes text)
 {
     text = logged_text(s, text, &r->arena).text;
-    return hides_values(r, s) ? cql_without_values(text, TRACE_TEXT_MAX, &r->arena) : text;
+    return hides_values(r) ? cql_without_values(text, TRACE_TEXT_MAX, &r->arena) : text;
 }
 
 void trace_query(struct request *r, const struct request_query *q, err_t err)
@@ -159,7 +155,7 @@ void trace_execute(struct request *r, const struct request_execute *x)
     p[n++] = (struct trace_parameter){"query", BYTES_NULL,
                                       traced_text(r, s, arena_dup(&r->arena, found->text))};
     size_t bytes = 0;
-    uint16_t count = hides_values(r, s) ? 0 : x->params.values_count;
+    uint16_t count = hides_values(r) ? 0 : x->params.values_count;
     for (uint16_t i = 0; i < count && i < s->binds_count; i++) {
         struct bytes v = literal(&r->arena, s->binds[i].type, x->params.values[i]);
         bytes += v.n + s->binds[i].name.n;

@@ -323,7 +323,7 @@ def test_a_lost_tie_is_no_comparison(secrets):
     assert 'same timestamp' in clients['sees'].query(guess, timestamp=1000).warnings[0]
 
 
-def test_traces_have_no_masked_values(secrets):
+def test_traces_have_no_values(secrets):
     """Every role may read them, whoever's statement was traced."""
     node, clients = secrets
     writer, reader = clients['sees'], clients['blind']
@@ -335,7 +335,7 @@ def test_traces_have_no_masked_values(secrets):
     writer.prepare(f"INSERT INTO s.plain (k, pin) VALUES (?, '{SECRET}')")
     with pytest.raises(cqlwire.CqlError, match='Undefined column'):
         writer.query(f"INSERT INTO s.plain (k, pim) VALUES (2, '{SECRET}')")
-    writer.query("INSERT INTO s.open (k, v) VALUES (1, 'for all to see')")
+    writer.query("INSERT INTO s.open (k, v) VALUES (1, 'without masks')")
     nodetool(node, 'settraceprobability', '0')
 
     def traces():
@@ -345,7 +345,7 @@ def test_traces_have_no_masked_values(secrets):
     clusters.eventually(lambda: [t.count('INSERT INTO s.') for t in traces()] == [8, 5], 30,
                         'the traces')
     for text in traces():
-        assert SECRET not in text and 'for all to see' in text and 'pin) VALUES (?, ?)' in text
+        assert SECRET not in text and 'without masks' not in text and 'pin) VALUES (?, ?)' in text
 
 
 def test_the_log_names_no_masked_key(make_node):
