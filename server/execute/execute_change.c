@@ -1,6 +1,19 @@
 /* Changes of the schema and of roles, and TRUNCATE: control carries them out. */
 #include "server/execute/execute_priv.h"
 
+/* Nodes that this one cannot reach may have given what the statement is to take away. */
+static bool may_take_access_away(const struct statement *s)
+{
+    switch (s->ast->kind) {
+    case AST_CREATE_ROLE:
+    case AST_CREATE_USER:
+    case AST_GRANT_PERMISSIONS:
+    case AST_GRANT_ROLE: return false;
+    case AST_ALTER_TABLE: return s->ast->alter_table.kind == AST_ALTER_TABLE_MASK;
+    default: return s->kind == STATEMENT_ACCESS;
+    }
+}
+
 void execute_change(struct request *r, struct bytes text, struct bytes keyspace)
 {
     r->kind = REQUEST_CHANGE;
@@ -19,7 +32,8 @@ void execute_change(struct request *r, struct bytes text, struct bytes keyspace)
     message_push(r->host->out, &c->head);
     c->truncate = r->statement->kind == STATEMENT_TRUNCATE;
     /* Version 3 of the protocol cannot carry the warning. */
-    c->may_be_unconfirmed = !c->truncate && r->caller->version >= 4;
+    c->may_be_unconfirmed =
+        !c->truncate && r->caller->version >= 4 && !may_take_access_away(r->statement);
     c->default_rf = r->host->limits->default_rf;
     c->basis = r->basis;
     c->author = r->caller->role;

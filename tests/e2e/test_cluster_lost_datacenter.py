@@ -70,6 +70,11 @@ def test_an_application_starts_without_most_voters(make_cluster):
     assert is_unavailable(root, 'CREATE TABLE IF NOT EXISTS ks.new (k int PRIMARY KEY)')
     assert [s for s in start if not is_unconfirmed(s)] == []
     assert is_unavailable(root, 'GRANT MODIFY ON ks.t TO app')
+    for takes_away in ('REVOKE MODIFY ON ks.t FROM app', 'DROP ROLE IF EXISTS unknown',
+                       'ALTER ROLE app WITH SUPERUSER = false', 'DROP USER IF EXISTS unknown',
+                       "DROP ACCESS KEY IF EXISTS 'AKIAIOSFODNN7EXAMPLE'",
+                       'ALTER TABLE IF EXISTS ks.new ALTER v MASKED WITH DEFAULT'):
+        assert is_unavailable(root, takes_away), takes_away
     assert is_unavailable(connect('cassandra', version=3), start[2])
     with pytest.raises(cqlwire.CqlError, match='no CREATE permission'):
         connect('app').query(start[2])

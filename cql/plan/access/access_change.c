@@ -371,6 +371,26 @@ static void warn_of(struct change *c, const char *what, uint32_t permissions, st
     value_put(c->env->warnings, buf_bytes(&text));
 }
 
+/* A REVOKE that finds no grant would otherwise seem to have taken these permissions away. */
+static err_t check_gone(struct change *c, const struct access_role *role, struct bytes resource,
+                        uint32_t permissions)
+{
+    for (enum permission p = 0; p < PERMISSION_COUNT && !c->who->is_restore; p++) {
+        if (!(permissions >> p & 1) || !access_permits(c->who->access, role->id, p, resource))
+            continue;
+        struct buf text = buf_in(c->fail->arena);
+        needs_print_resource(resource, c->schema, &text);
+        return fail_set(
+            c->fail, ERR_INVALID,
+            "Role '%.*s' was not granted %s on %.*s, but has it %s. Nothing was revoked",
+            BYTES_FMT(role->name), permission_name(p), BYTES_FMT(buf_bytes(&text)),
+            access_is_superuser(c->who->access, role->id)
+                ? "as a superuser"
+                : "through a parent resource or another role: see LIST ALL PERMISSIONS");
+    }
+    return OK;
+}
+
 static err_t change_permissions(struct change *c)
 {
     const struct ast_permissions *g = &c->s->permissions;
@@ -401,11 +421,13 @@ static err_t change_permissions(struct change *c)
     struct access_role *edited = access_edit_role(next, role->id);
     uint32_t done = is_grant ? access_grant(next, edited, resource, wanted)
                              : access_revoke(next, edited, resource, wanted);
-    warn_of(c, is_grant ? "already granted" : "not granted", wanted & ~done, role->name, resource);
     if (done)
         c->next = next;
     else
         access_unref(next);
+    if (!done && !is_grant)
+        TRY(check_gone(c, role, resource, wanted));
+    warn_of(c, is_grant ? "already granted" : "not granted", wanted & ~done, role->name, resource);
     return OK;
 }
 
