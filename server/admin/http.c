@@ -24,15 +24,9 @@ static struct client *client_of(const struct http_connection *http)
     return container_of(http, struct client, http);
 }
 
-static bool is_loopback(struct address a)
-{
-    static const uint8_t v6[16] = {[15] = 1};
-    return a.ip_bytes == 4 ? a.ip[0] == 127 : a.ip_bytes == 16 && !memcmp(a.ip, v6, sizeof v6);
-}
-
 static bool is_elsewhere(const struct client *c)
 {
-    return c->client.ip_bytes && !is_loopback(c->client) &&
+    return c->client.ip_bytes && !address_is_localhost(c->client) &&
            (c->client.ip_bytes != c->dialled.ip_bytes ||
             memcmp(c->client.ip, c->dialled.ip, c->client.ip_bytes) != 0);
 }
@@ -207,7 +201,7 @@ static bool check_head(struct http_connection *http)
         return true;
     if (c->server->has_only_probes)
         return http_refuse_head(&c->http, 404, "this port serves only /live and /ready");
-    if (!http->message.seen[HEADER_HOST] && !http->secured && !is_loopback(c->dialled))
+    if (!http->message.seen[HEADER_HOST] && !http->secured && !address_is_localhost(c->dialled))
         return http_refuse_head(http, 403, "a request without Host is served only on loopback");
     if (!http_check_hosts(http, &c->server->hosts))
         return false;

@@ -40,11 +40,7 @@ bool admin_login_begin(struct admin_request *r, struct bytes encoded, admin_rout
     if (!decode(encoded, &r->arena, &role, &password))
         return false;
     const struct execute_access *access = &r->admin->node->access;
-    const struct access_role *known =
-        access_role_named(control_view(r->admin->control)->access, role);
     struct admin_login *asked = arena_new(&r->arena, struct admin_login);
-    bool refused = access->refuses_default && bytes_equal_str(role, "cassandra") &&
-                   bytes_equal_str(password, "cassandra");
     uint16_t which = (uint16_t)(crc32c(0, role.p, role.n) % access->passwords_count);
     asked->request = r;
     asked->m = (struct message_password){
@@ -55,9 +51,11 @@ bool admin_login_begin(struct admin_request *r, struct bytes encoded, admin_rout
                  .needs_reply = true},
         .role = role,
         .password = password,
-        .hash = known && !refused ? arena_dup(&r->arena, known->hash) : BYTES_NULL,
         .client = client_of(r->caller.address, &r->arena),
     };
+    asked->m.hash =
+        login_hash(control_view(r->admin->control)->access, &asked->m,
+                   access->refuses_default || !address_is_localhost(r->caller.address), &r->arena);
     r->asked.missing = 1;
     r->login = asked;
     r->then = then;
@@ -91,6 +89,7 @@ err_t admin_login_end(struct admin_request *r, struct fail *fail)
     if (m->head.err != OK)
         return fail_set(fail, ERR_OVERLOADED, "too many concurrent logins; %.*s has to retry later",
                         BYTES_FMT(m->role));
+    TRY(login_check_roles(control_view(r->admin->control), ERR_OVERLOADED, fail));
     if (!m->accepted || role == NULL || !bytes_equal(role->hash, m->hash))
         return refuse_login(r, m->role, login_refusal(m, &r->arena), fail);
     if (!role->login)

@@ -173,6 +173,8 @@ struct view_changes {
     /* The node has just started or has heard no other member since, so that they may yet outvote
      * its clock; or no majority of clocks agrees with it. Nothing may be deleted by that time. */
     bool time_is_unsure;
+    /* The node has not compared its roles with another member's since it started. */
+    bool roles_are_unsure;
 };
 
 struct view {
@@ -314,6 +316,12 @@ static inline bool member_knows(const struct view *v, const struct member *m, en
 /* True if this node is the only replica of some range of the keyspace. */
 bool view_is_only_replica(const struct view *v, const struct keyspace *ks);
 
+/* True of a loopback address. */
+static inline bool address_is_localhost(struct address a)
+{
+    static const uint8_t v6[16] = {[15] = 1};
+    return a.ip_bytes == 4 ? a.ip[0] == 127 : a.ip_bytes == 16 && !memcmp(a.ip, v6, sizeof v6);
+}
 /* Writes "127.0.0.1:7000" or "[::1]:7000" and a NUL into out, which has ADDRESS_TEXT_MAX bytes. */
 enum { ADDRESS_TEXT_MAX = 56 };
 void address_format(struct address a, char *out);

@@ -175,6 +175,7 @@ static err_t enter_cluster(struct control *c, bool has_schema, struct fail *fail
 }
 
 static void handle_machines(struct control *c);
+static void compare_roles(struct control *c);
 
 struct control *control_new(void)
 {
@@ -210,6 +211,7 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
     if (o->check_access)
         TRY(o->check_access(o->access_ctx, metadata_current(c->metadata), &c->options.superuser,
                             fail));
+    compare_roles(c);
     control_make_view(c, metadata_current(c->metadata));
     c->served_epoch = c->shown_epoch = c->view->epoch; /* shards and lanes begin with it */
     c->floor.has_no_shards = control_awaits_floor(c);
@@ -362,6 +364,40 @@ static bool has_caught_up(const struct control *c, bool *wait)
     return true;
 }
 
+bool control_roles_are_unsure(const struct control *c)
+{
+    return c->node->access.authenticates && c->is_back && !c->trusts_roles;
+}
+
+void control_accept_roles(struct control *c, struct now now)
+{
+    c->now = now;
+    c->view_is_old |= control_roles_are_unsure(c);
+    c->trusts_roles = true;
+    control_settle(c);
+}
+
+/* The only member of a datacenter does not wait, because its clients have no other node. */
+static void compare_roles(struct control *c)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    bool has_neighbour = false, has_heard = false;
+    if (!control_roles_are_unsure(c))
+        return;
+    for (const struct metadata_member *m = s->members; m < s->members + s->members_count; m++) {
+        if (control_is_self(c, &m->host_id))
+            continue;
+        uint64_t epoch = control_is_up(c, &m->host_id) ? control_peer_epoch(c, &m->host_id) : 0;
+        if (epoch > s->epoch)
+            return;
+        has_heard |= epoch != 0;
+        has_neighbour |= bytes_equal(m->dc, c->node->data_center) &&
+                         change_counts_before(&s->changes, m->number);
+    }
+    c->trusts_roles = has_heard || !has_neighbour;
+    c->view_is_old |= c->trusts_roles;
+}
+
 static bool is_joining(const struct control *c)
 {
     return !change_counts_before(&metadata_current(c->metadata)->changes,
@@ -392,6 +428,7 @@ static void maybe_ready(struct control *c)
     if (!is_alone(c) && !has_caught_up(c, &wait))
         return;
     wait |= common_time_is_disputed(&c->time, c->now.mono); /* more members may decide it */
+    wait |= control_roles_are_unsure(c);
     if (wait && c->now.mono.us < c->started.us + ALONE_US)
         return;
     if (!metadata_marks_are_checked(c->metadata))
@@ -686,6 +723,7 @@ void control_settle(struct control *c)
     keep_generation(c);
     if (control_is_confined(c))
         return;
+    compare_roles(c);
     maybe_publish(c);
     superuser_tick(c);
     refuse_open_start(c);

@@ -294,6 +294,10 @@ const struct pulses *control_pulses(const struct control *c);
 const struct common_time *control_time(const struct control *c);
 /* True if nothing may be deleted by this node's time: see struct view_changes. */
 bool control_time_is_unsure(const struct control *c);
+/* True if clients must log in, and this node may have missed a change of the roles while it was
+ * down. It ends when the node has all that another member has, or with control_accept_roles(). */
+bool control_roles_are_unsure(const struct control *c);
+void control_accept_roles(struct control *c, struct now now);
 /* The driver goes by it from its next turn on. */
 enum internode_trust control_trust(const struct control *c);
 /* Why the node cannot be a member, or nothing. The driver then stops the node. */

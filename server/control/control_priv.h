@@ -152,6 +152,8 @@ struct control {
     bool knows_liveness; /* see control_knows_liveness() */
     /* True if it was a member before, and may lack what was written since it stopped. */
     bool is_back;
+    /* See control_roles_are_unsure(). It stays true once it is. */
+    bool trusts_roles;
     /* control_identity.c */
     struct {
         struct address stored; /* where the directory says that the node last served; or none */

@@ -275,7 +275,8 @@ static struct view *view_of(struct control *c, const struct metadata_state *s,
                                         .step_epoch = q->step_epoch,
                                         .since_epoch = q->since_epoch,
                                         .since_s = q->since_s,
-                                        .time_is_unsure = control_time_is_unsure(c)}};
+                                        .time_is_unsure = control_time_is_unsure(c),
+                                        .roles_are_unsure = control_roles_are_unsure(c)}};
     in.has_same_tokens = q == &s->changes && before && before->epoch == s->epoch &&
                          both == (before->ring_after != NULL);
     if (both) {

@@ -34,18 +34,36 @@ void login_ask(struct request *r)
     message_push(h->out, &m->head);
 }
 
+struct bytes login_hash(const struct access *roles, const struct message_password *m,
+                        bool refuses_default, struct arena *a)
+{
+    const struct access_role *role = access_role_named(roles, m->role);
+    bool is_refused =
+        role == NULL ||
+        (refuses_default && bytes_equal_str(m->password, "cassandra") &&
+         (bytes_equal_str(m->role, "cassandra") || access_is_superuser(roles, role->id)));
+    return is_refused ? BYTES_NULL : arena_dup(a, role->hash);
+}
+
+err_t login_check_roles(const struct view *v, err_t refusal, struct fail *fail)
+{
+    return v->changes.roles_are_unsure
+               ? fail_set(fail, refusal,
+                          "This node accepts no login until it has compared its roles with another "
+                          "node, because they may have changed while it was down. Start another "
+                          "node, or run nodetool acceptroles on this one")
+               : OK;
+}
+
 void execute_login(struct request *r, struct bytes role, struct bytes password)
 {
     struct execute_host *h = r->host;
-    const struct access_role *known = access_role_named(h->coord.view->access, role);
     struct message_password *m = r->password = arena_new(&r->arena, struct message_password);
-    bool refused = h->access->refuses_default && bytes_equal_str(role, "cassandra") &&
-                   bytes_equal_str(password, "cassandra");
     r->kind = REQUEST_LOGIN;
     r->deadline.us = r->started.us + LOGIN_US_MAX;
     m->role = role;
     m->password = password;
-    m->hash = known && !refused ? arena_dup(&r->arena, known->hash) : BYTES_NULL;
+    m->hash = login_hash(h->coord.view->access, m, h->access->refuses_default, &r->arena);
     login_ask(r);
 }
 
@@ -80,6 +98,7 @@ static err_t admit(struct caller *c, const struct access_role *role, struct fail
 static err_t take_role(struct request *r, const struct message_password *m)
 {
     const struct access_role *role = access_role_named(r->host->coord.view->access, m->role);
+    TRY(login_check_roles(r->host->coord.view, ERR_BAD_CREDENTIALS, &r->fail));
     if (!m->accepted || role == NULL || !bytes_equal(role->hash, m->hash))
         return fail_set(&r->fail, ERR_BAD_CREDENTIALS, "%s",
                         arena_cstr(&r->arena, login_refusal(m, &r->arena)));
@@ -91,7 +110,9 @@ err_t login_as(struct caller *c, const struct access_role *role, struct fail *fa
     if (c->role == role->id)
         return OK;
     caller_leave_role(c);
-    err_t err = admit(c, role, fail);
+    err_t err = login_check_roles(c->host->coord.view, ERR_OVERLOADED, fail);
+    if (err == OK)
+        err = admit(c, role, fail);
     c->host->counters.logins_refused += err == ERR_BAD_CREDENTIALS;
     if (c->host->audit)
         audit_login(c, err == OK ? BYTES_NULL : fail->message);

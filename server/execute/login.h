@@ -20,7 +20,7 @@ struct execute_access {
     /* The cidr_authorizer and its parameters: see cidr_filter.h. */
     enum cidr_mode { CIDR_ALLOW_ALL, CIDR_MONITOR, CIDR_ENFORCE } cidr_mode;
     bool cidr_checks_superusers;
-    /* Clients come from other machines too: who still has the password "cassandra" stays out. */
+    /* Clients come from other machines too: see login_hash(). */
     bool refuses_default;
     struct bytes datacenter;
     uint16_t passwords_count; /* of endpoints that hash */
@@ -50,6 +50,15 @@ struct message_password {
     char generated[32];
 };
 
+struct access;
+struct view;
+/* Returns the hash to check the message's role and password against, in a. It is null if there is
+ * no such role. With refuses_default it is also null for the password "cassandra" of that role or of
+ * any superuser, because the first superuser may have got it by default. */
+struct bytes login_hash(const struct access *roles, const struct message_password *m,
+                        bool refuses_default, struct arena *a);
+/* Returns that refusal, with a message, while the node's roles may be out of date after a start. */
+err_t login_check_roles(const struct view *v, err_t refusal, struct fail *fail) MUST_USE;
 /* Returns what the client is told of a password that was not accepted. */
 struct bytes login_refusal(const struct message_password *m, struct arena *a);
 
@@ -63,7 +72,8 @@ struct bytes login_client(const struct caller *c);
 
 /* Gives the caller the role that it has proved to be, in place of any other, and audits that. It
  * does nothing if the caller has the role. Returns ERR_BAD_CREDENTIALS if the role may not log in
- * from there, and ERR_OVERLOADED if it has too many connections. The caller then has no role. */
+ * from there, and ERR_OVERLOADED if it has too many connections or must try again later. The caller
+ * then has no role. */
 err_t login_as(struct caller *c, const struct access_role *role, struct fail *fail) MUST_USE;
 /* Counts and audits a failed authentication. */
 void login_note_failure(struct caller *c, struct bytes why);

@@ -17,6 +17,7 @@ from cassandra.policies import RetryPolicy
 
 import access_cells
 import clusters
+import cqlwire
 import helenus
 
 ANSWERS = json.loads(pathlib.Path(__file__).with_name('access.json').read_text())
@@ -29,6 +30,11 @@ OURS = {
         'be written: use CREATE ROLE, ALTER ROLE, DROP ROLE, GRANT and REVOKE. If a password is '
         "lost, the owner of a node's data directory can reset it without logging in: cqlsh DIRECTORY/cql.sock -e "
         '"ALTER ROLE NAME WITH PASSWORD = \'...\'""',
+    # A REVOKE that leaves the role with the permission is no success.
+    '56 REVOKE SELECT ON access_ks.t FROM access_a | superuser':
+        'code=2200 [Invalid query] message="Role \'access_a\' was not granted SELECT on <table '
+        'access_ks.t>, but has it through a parent resource or another role: see LIST ALL '
+        'PERMISSIONS. Nothing was revoked"',
     # Cassandra 6 has it.
     '62 root: LIST SUPERUSERS': {'rows': [['cassandra']], 'warnings': []},
     '65 user: LIST SUPERUSERS':
@@ -345,6 +351,57 @@ def test_a_node_that_joins_brings_no_roles(make_cluster):
     for node in cluster.nodes:
         with pytest.raises(NoHostAvailable):
             access_cells.connect(node, cluster.port, 'cassandra', 'cassandra')
+
+
+@pytest.mark.slow
+def test_a_node_that_starts_alone_doubts_its_roles(make_cluster):
+    cluster = make_cluster({'east': 2, 'west': 1}, 'authenticator=PasswordAuthenticator')
+    first, late, west = cluster.nodes
+
+    def login(node, role):
+        return cluster.wire(node, 4, login=(role, role))
+
+    root = login(first, 'cassandra')
+    root.query("CREATE ROLE gone WITH PASSWORD = 'gone' AND LOGIN = true")
+    cluster.stop(late)
+    root.query('DROP ROLE gone')
+    cluster.stop(first, west)
+    for accepts in False, True:
+        cluster.start(late)
+        for role in 'gone', 'cassandra':
+            with pytest.raises(cqlwire.CqlError, match='nodetool acceptroles') as refusal:
+                login(late, role)
+            assert refusal.value.code == 0x0100
+        if not accepts:
+            with pytest.raises(RuntimeError, match='logins_wait'):
+                cluster.run('nodetool', late, 'health')
+        else:
+            cluster.run('nodetool', late, 'acceptroles')
+            login(late, 'gone')
+        cluster.stop(late)
+
+    cluster.start(west)  # it is the only node of its datacenter
+    login(west, 'cassandra')
+    cluster.start(late)
+    login(late, 'cassandra')
+    with pytest.raises(cqlwire.CqlError, match='incorrect'):
+        login(late, 'gone')
+    cluster.start(first)
+
+
+def test_a_revoke_that_leaves_the_permission_fails(make_node):
+    c = make_node(*PASSWORDS).start().connect(login=('cassandra', 'cassandra'))
+    for text in ("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
+                 "'replication_factor': 1}", 'CREATE TABLE ks.t (k int PRIMARY KEY)',
+                 'CREATE ROLE team', 'CREATE ROLE ann', 'GRANT team TO ann',
+                 'GRANT SELECT ON KEYSPACE ks TO team'):
+        c.query(text)
+    for text in 'SELECT ON ks.t FROM team', 'ALL ON ks.t FROM team', 'SELECT ON KEYSPACE ks FROM ann':
+        with pytest.raises(cqlwire.CqlError, match='not granted SELECT .* but has it through'):
+            c.query(f'REVOKE {text}')
+    c.query('REVOKE MODIFY ON ks.t FROM team')
+    c.query('REVOKE SELECT ON KEYSPACE ks FROM team')
+    c.query('REVOKE SELECT ON ks.t FROM ann')
 
 
 def test_datacenters(make_cluster):

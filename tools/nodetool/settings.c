@@ -83,6 +83,11 @@ int command_reloadssl(struct nodetool *n)
     return nodetool_post(n, "reloadssl", NULL);
 }
 
+int command_acceptroles(struct nodetool *n)
+{
+    return nodetool_post(n, "acceptroles", NULL);
+}
+
 int command_releaseformats(struct nodetool *n)
 {
     return nodetool_post(n, "releaseformats", NULL);

@@ -95,3 +95,28 @@ void route_releaseformats(struct admin_request *r)
     control_ask(c, r->admin->now, METADATA_FEATURES, &(struct change){.id = FEATURES_KNOWN});
     await_release(r);
 }
+
+/* --- acceptroles ------------------------------------------------------------------------------ */
+
+static void await_roles(struct admin_request *r)
+{
+    const struct control *c = r->admin->control;
+    if (r->admin->is_stopping)
+        admin_refuse(r, 503, "the node is stopping");
+    else if (control_view(c)->changes.roles_are_unsure || !control_is_idle(c))
+        admin_sleep(r, (struct mono_us){r->admin->now.mono.us + 20 * 1000}, await_roles);
+    else
+        admin_answer_done(r);
+}
+
+/* POST → {} once clients can log in by the roles that this node has. */
+void route_acceptroles(struct admin_request *r)
+{
+    struct control *c = r->admin->control;
+    if (!control_roles_are_unsure(c))
+        return admin_answer_done(r);
+    control_log(c, EVENT_CLUSTER, EVENT_WARN,
+                "logins are accepted by this node's roles, which no other node has confirmed");
+    control_accept_roles(c, r->admin->now);
+    await_roles(r);
+}

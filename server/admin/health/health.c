@@ -369,6 +369,11 @@ static void judge_logins(struct judge *j)
         note(j, HEALTH_WARN, ITEM_passwords_in_clear,
              json_string("clients on other machines send their passwords without TLS"),
              "Enable TLS with client_encryption_options; see tls.md in the manual");
+    if (control_is_ready(j->a->control) && control_roles_are_unsure(j->a->control))
+        note(j, HEALTH_ERROR, ITEM_logins_wait,
+             json_string("logins are refused, because the roles may have changed while this node "
+                         "was down"),
+             "Start another node. To go by this node's roles instead, run nodetool acceptroles");
     if (access->is_open_by_default && control_view(j->a->control)->access)
         note(j, HEALTH_WARN, ITEM_roles_not_enforced,
              json_string("the cluster has roles, but this node gives every client full access"),

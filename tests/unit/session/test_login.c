@@ -422,10 +422,37 @@ static void test_limits_of_others(void **state)
     rate_uses_free(&uses);
 }
 
+static void test_the_default_password(void **state)
+{
+    (void)state;
+    static const char *const names[] = {"cassandra", "admin", "deputy", "bob"};
+    struct access *all = NULL;
+    for (size_t i = 0; i < 4; i++) {
+        struct access *next = access_copy(all);
+        struct access_role *r = access_add_role(next, bytes_str(names[i]));
+        r->hash = bytes_str(hash);
+        r->superuser = i == 1;
+        if (i == 2)
+            access_join_role(next, r, access_role_named(all, bytes_str("admin"))->id);
+        assert_int_equal(access_finish(next, NULL), OK);
+        access_unref(all);
+        all = next;
+    }
+    for (unsigned n = 0; n < 16; n++) {
+        bool is_default = n & 4, refuses = n & 8;
+        struct message_password m = {.role = bytes_str(names[n % 4]),
+                                     .password = bytes_str(is_default ? "cassandra" : "other")};
+        assert_int_equal(bytes_is_null(login_hash(all, &m, refuses, &arena)),
+                         is_default && refuses && n % 4 < 3);
+    }
+    access_unref(all);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_nothing_is_served_before, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_default_password, setup, teardown),
         cmocka_unit_test_setup_teardown(test_wrong_ones, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_role_that_changes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_new_password, setup, teardown),
