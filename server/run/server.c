@@ -450,7 +450,7 @@ static void fill_node(struct server *s, const struct directory *d)
         .describe = {.cluster_name = bytes_str(c->cluster_name),
                      .partitioner = bytes_str("Murmur3Partitioner"),
                      .snitch = bytes_str(c->snitch)},
-        .zones = zone_files_of_machine(),
+        .zones = s->zones,
         .access = c->access,
         .settings_count = c->settings_count,
         .clock = thread_clocks,
@@ -896,6 +896,7 @@ err_t server_start(struct server *s, const struct config *c, struct fail *fail)
     *s = (struct server){.config = c, .lock_fd = -1};
     arena_init(&s->arena, 0);
     struct directory d;
+    TRY(zone_files_of_machine(&s->zones, fail));
     TRY(open_tls(s, fail));
     TRY(directory_open(c->directory, c->shards, c->shards_ignore_msb, &d, fail));
     s->lock_fd = d.lock_fd;

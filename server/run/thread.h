@@ -67,6 +67,7 @@ struct thread {
 
 struct server {
     const struct config *config;
+    const struct zones *zones;
     struct node node;
     /* What is left of native_transport_max_request_data_in_flight: see struct request_limits. */
     _Atomic int64_t request_memory_left;

@@ -122,69 +122,76 @@ static void name_local(struct zone_files *f, struct bytes name)
         f->zones.local_id = arena_dup(&f->arena, name);
 }
 
+static err_t refuse(const struct zone_files *f, const char *setting, struct bytes name,
+                    struct fail *fail)
+{
+    return fail_set(fail, ERR_CONFIG,
+                    "%s names the time zone %.*s, which cannot be read from %s. Timestamps without "
+                    "a zone depend on it: correct the name, install the package tzdata, or set "
+                    "TZ=UTC",
+                    setting, BYTES_FMT(name), f->directory);
+}
+
 /* The zone that TZ means: a file's before a rule, as in the C library. */
-static void use_variable(struct zone_files *f, const char *tz)
+static err_t use_variable(struct zone_files *f, const char *tz, struct fail *fail)
 {
     const char *name = tz[0] == ':' ? tz + 1 : tz;
     if (is_utc(name))
-        return;
+        return OK;
     f->zones.local = name[0] == '/' ? read_zone(name, &f->arena) : read_named(f, bytes_str(name));
     if (f->zones.local)
         name_local(f, bytes_str(name));
-    if (f->zones.local == NULL && !zone_of_rule(bytes_str(tz), &f->arena, &f->zones.local)) {
-        f->zones.local = NULL;
-        log_warn("start",
-                 "TZ=%s is not a time zone in %s: timestamps without a zone are interpreted as UTC "
-                 "(is the package tzdata installed?)",
-                 tz, f->directory);
-    } else {
-        log_info("start", "timestamps without a zone are interpreted as local time: TZ=%s", tz);
-    }
+    if (f->zones.local == NULL && !zone_of_rule(bytes_str(tz), &f->arena, &f->zones.local))
+        return refuse(f, "TZ", bytes_str(tz), fail);
+    log_info("start", "timestamps without a zone are interpreted as local time: TZ=%s", tz);
+    return OK;
 }
 
-/* What the link's name tells of the zone, "/usr/share/zoneinfo/Europe/Paris". */
-static void use_file(struct zone_files *f, const char *path)
+/* What the link's name tells of the zone, "/usr/share/zoneinfo/Europe/Paris". A machine without the
+ * file has UTC. */
+static err_t use_file(struct zone_files *f, const char *path, struct fail *fail)
 {
     char target[512];
-    f->zones.local = read_zone(path, &f->arena);
-    if (f->zones.local == NULL) {
-        if (errno != ENOENT && errno != 0)
-            log_warn("start",
-                     "cannot read %s: %s: timestamps without a zone are interpreted as UTC", path,
-                     strerror(errno));
-        return;
-    }
     ssize_t n = readlink(path, target, sizeof target);
+    bool is_absent = n < 0 && errno == ENOENT;
     struct bytes name = n > 0 ? bytes_of(target, (size_t)n) : bytes_str(path);
-    name_local(f, name);
     bool utc = name.n >= 4 && bytes_equal_str(bytes_skip(name, name.n - 4), "/UTC");
+    f->zones.local = read_zone(path, &f->arena);
+    if (f->zones.local == NULL)
+        return is_absent || utc ? OK : refuse(f, path, name, fail);
+    name_local(f, name);
     if (!utc)
         log_info("start", "timestamps without a zone are interpreted as local time: %.*s",
                  BYTES_FMT(name));
+    return OK;
 }
 
-const struct zones *zone_files_open(const struct zone_places *places)
+err_t zone_files_open(const struct zone_places *places, const struct zones **out, struct fail *fail)
 {
     struct zone_files *f = xcalloc(1, sizeof *f);
+    const char *tz = places->tz ? places->tz : "", *name = tz + (*tz == ':');
     pthread_mutex_init(&f->lock, NULL);
     arena_init(&f->arena, 0);
     f->directory = places->directory && *places->directory ? places->directory : ZONE_DIRECTORY;
     f->zones.find = find_zone;
     f->zones.ctx = f;
-    if (places->tz && *places->tz)
-        use_variable(f, places->tz);
+    *out = &f->zones;
+    if (*name && !(places->localtime && strcmp(name, places->localtime) == 0))
+        TRY(use_variable(f, tz, fail));
     else if (places->localtime)
-        use_file(f, places->localtime);
+        TRY(use_file(f, places->localtime, fail));
     if (access(f->directory, R_OK) != 0)
         log_warn("start",
                  "no time zones in %s (package tzdata): timestamps that name one, as in "
                  "'2024-07-01 12:00 EST', are refused",
                  f->directory);
-    return &f->zones;
+    return OK;
 }
 
-const struct zones *zone_files_of_machine(void)
+err_t zone_files_of_machine(const struct zones **out, struct fail *fail)
 {
-    return zone_files_open(&(struct zone_places){
-        .tz = getenv("TZ"), .directory = getenv("TZDIR"), .localtime = "/etc/localtime"});
+    return zone_files_open(&(struct zone_places){.tz = getenv("TZ"),
+                                                 .directory = getenv("TZDIR"),
+                                                 .localtime = "/etc/localtime"},
+                           out, fail);
 }

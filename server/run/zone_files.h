@@ -14,10 +14,12 @@ struct zone_places {
     const char *localtime; /* "/etc/localtime" */
 };
 
-/* Returns the zones of these places, for as long as the process lives. It never fails: what cannot
- * be read is said in the log, and UTC serves. */
-const struct zones *zone_files_open(const struct zone_places *places);
-/* Returns those of the environment. */
-const struct zones *zone_files_of_machine(void);
+/* Sets *out to the zones of these places, for as long as the process lives. ERR_CONFIG: they name a
+ * local zone that cannot be read. With UTC in its place, this node would store other times than the
+ * nodes that know it. */
+err_t zone_files_open(const struct zone_places *places, const struct zones **out,
+                      struct fail *fail) MUST_USE;
+/* The same for the places of the environment. */
+err_t zone_files_of_machine(const struct zones **out, struct fail *fail) MUST_USE;
 
 #endif

@@ -277,8 +277,7 @@ def test_large_keys(cql):
 
 @pytest.mark.parametrize('zone, hour, said', [
     ({'TZ': 'America/New_York'}, 16, 'local time: TZ=America/New_York'),
-    ({'TZ': '', 'TZDIR': '/nonexistent'}, 12, 'no time zones in /nonexistent'),
-    ({'TZ': 'Mars/Base'}, 12, 'TZ=Mars/Base is not a time zone'),
+    ({'TZ': 'UTC', 'TZDIR': '/nonexistent'}, 12, 'no time zones in /nonexistent'),
 ])
 def test_timestamps_without_a_zone_are_the_servers(make_node, zone, hour, said):
     node = make_node()
@@ -294,3 +293,8 @@ def test_timestamps_without_a_zone_are_the_servers(make_node, zone, hour, said):
     at = int(datetime.datetime(2024, 7, 1, hour, tzinfo=UTC).timestamp() * 1000).to_bytes(8, 'big')
     assert client.query('SELECT ts FROM k.t').rows == [[at], [at]]
     assert said in node.log_text()
+
+
+def test_a_node_does_not_start_in_an_unknown_zone(make_node):
+    with pytest.raises(RuntimeError, match='TZ names the time zone Mars/Base'):
+        make_node().start(env={'TZ': 'Mars/Base'})

@@ -72,7 +72,7 @@ static void answer(const struct java_program *program, int64_t now_s, char *at)
 int main(int argc, char **argv)
 {
     static const struct zones *zones;
-    zones = zone_files_of_machine();
+    ensure(zone_files_of_machine(&zones, NULL) == OK);
     struct arena a;
     arena_init(&a, 0);
     const struct java_program **programs =

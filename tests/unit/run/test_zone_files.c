@@ -12,7 +12,8 @@
 
 static char directory[] = "/tmp/helenus-zones-XXXXXX", zone_path[64], source_path[64];
 /* Zones are never freed. These variables keep them reachable for the leak check. */
-static const struct zones *volatile with_source, *volatile without_source;
+static const struct zones *volatile kept[8];
+static size_t kept_count;
 
 static int make_directory(void **state)
 {
@@ -35,12 +36,37 @@ static bool has(const struct zones *z, const char *id)
     return z->find(z->ctx, bytes_str(id)) != NULL;
 }
 
+/* Returns NULL if the places are refused. */
+static const struct zones *open_zones(const struct zone_places *places)
+{
+    const struct zones *z;
+    err_t err = zone_files_open(places, &z, NULL);
+    kept[kept_count++] = z;
+    return err == OK ? z : NULL;
+}
+
+static void a_link_to_a_missing_zone_is_not_taken_for_utc(void **state)
+{
+    (void)state;
+    char path[64], tz[65];
+    snprintf(path, sizeof path, "%s/localtime", directory);
+    snprintf(tz, sizeof tz, ":%s", path);
+    struct zone_places places = {.tz = tz, .directory = directory, .localtime = path};
+    assert_non_null(open_zones(&places));
+    places.tz = NULL;
+    assert_int_equal(symlink("missing/Europe/Rome", path), 0);
+    assert_null(open_zones(&places));
+    assert_int_equal(unlink(path) || symlink("missing/Etc/UTC", path), 0);
+    assert_non_null(open_zones(&places));
+    unlink(path);
+}
+
 static void an_alias_without_a_file_is_found_in_the_source(void **state)
 {
     (void)state;
     struct zone_places places = {.tz = "Old/Lutetia", .directory = directory};
-    without_source = zone_files_open(&places);
-    assert_null(without_source->local);
+    assert_null(open_zones(&places));
+    const struct zones *without_source = open_zones(&(struct zone_places){.directory = directory});
     assert_true(has(without_source, "Paris"));
     assert_false(has(without_source, "Old/Lutetia"));
 
@@ -51,7 +77,7 @@ static void an_alias_without_a_file_is_found_in_the_source(void **state)
             "L Paris Old/Lutetia\nL Paris Last",
             zone_path);
     fclose(source);
-    with_source = zone_files_open(&places);
+    const struct zones *with_source = open_zones(&places);
     assert_non_null(with_source->local);
     assert_true(has(with_source, "Old/Lutetia"));
     assert_true(has(with_source, "Last"));
@@ -63,6 +89,7 @@ static void an_alias_without_a_file_is_found_in_the_source(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_link_to_a_missing_zone_is_not_taken_for_utc),
         cmocka_unit_test(an_alias_without_a_file_is_found_in_the_source),
     };
     return cmocka_run_group_tests(tests, make_directory, remove_directory);
