@@ -116,8 +116,15 @@ err_t cdc_option_apply(struct arena *a, const struct schema_properties *p, bool 
     const struct schema_property *given = properties_find(p, "cdc");
     struct cdc_option o = defaults;
     bool says_enabled = false;
-    if (given == NULL || !given->is_map)
-        return properties_bool(p, "cdc", &options->cdc, fail);
+    if (given == NULL || !given->is_map) {
+        bool keeps_segments = false;
+        TRY(properties_bool(p, "cdc", &keeps_segments, fail));
+        return keeps_segments ? fail_set(fail, ERR_CONFIG,
+                                         "cdc = true is not supported, because no commit log "
+                                         "segments are kept for change data capture. To log a "
+                                         "table's changes, use cdc = {'enabled': true}")
+                              : OK;
+    }
     for (size_t i = 0; i < given->map.count; i++) {
         TRY(take_pair(given->map.items[i], &o, fail));
         says_enabled |= is_word(given->map.items[i].key, "enabled");

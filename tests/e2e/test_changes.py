@@ -198,8 +198,8 @@ def test_the_log_follows_its_table(cql, keyspace):
             'SELECT * FROM system_schema.columns WHERE keyspace_name = %s AND table_name = %s',
             (keyspace, LOG)) if not re.match(r'cdc\$[^d]', r.column_name)}
 
-    made = cql.execute('CREATE TABLE t (p int PRIMARY KEY, l list<text>) WITH cdc = true')
-    assert "only cdc = {'enabled': true}" in made.response_future.warnings[0] and not columns()
+    cql.execute('CREATE TABLE t (p int PRIMARY KEY, l list<text>) WITH cdc = false')
+    assert not columns()
     cql.execute(f'ALTER TABLE t WITH {ON}')
     assert columns() == {'p': 'int', 'l': 'frozen<map<timeuuid, text>>', 'cdc$deleted_l': 'boolean',
                          'cdc$deleted_elements_l': 'frozen<set<timeuuid>>'}

@@ -188,7 +188,7 @@ def transactional_conditions(c):
 
 
 INTENDED = {
-    'cdc': Entry('`cdc = true` has no effect'),
+    'cdc': Entry('`cdc = true` is refused'),
     'decimal-keys': Entry('the row shows the newer form'),
     'virtual-order': Entry('virtual tables are returned in token order'),
     'deleted-counter': Entry('starts again from zero', deleted_counter),

@@ -301,17 +301,6 @@ static err_t run_statement(struct ddl d, const struct ast_statement *st)
     }
 }
 
-static void warn_of_boolean_cdc(struct ddl *d, const struct ast_properties *with)
-{
-    const struct schema_event *e = &d->change->event;
-    const struct table *t = schema_table(d->change->schema, e->keyspace, e->name);
-    for (size_t i = 0; d->env->warnings && t && t->options.cdc && i < with->items_count; i++)
-        if (bytes_equal_str(with->items[i].name.text, "cdc") && !with->items[i].is_map)
-            value_put(d->env->warnings,
-                      bytes_str("cdc = true has no effect here: only cdc = {'enabled': true} makes "
-                                "a log of the table's changes"));
-}
-
 static bool sets_expiry(const struct ast_properties *with)
 {
     for (size_t i = 0; i < with->items_count; i++) {
@@ -405,7 +394,6 @@ err_t plan_ddl(const struct ast_statement *st, const struct schema *schema, stru
     if (st->kind == AST_CREATE_TABLE || st->kind == AST_ALTER_TABLE) {
         const struct ast_properties *with =
             st->kind == AST_CREATE_TABLE ? &st->create_table.with : &st->alter_table.with;
-        warn_of_boolean_cdc(&d, with);
         warn_of_short_ttl(&d, with);
         warn_of_unproven_limit(&d, with);
         warn_of_lost_hints(&d, with);

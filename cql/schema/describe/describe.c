@@ -348,8 +348,8 @@ static void table_options(const struct table *t, bool is_view, struct buf *out)
     put_double("bloom_filter_fp_chance", o->bloom_filter_fp_chance, out);
     put_map("caching", &o->caching, out);
     own_options_describe(t, PLACE_AFTER_CACHING, out);
-    if (!o->changes.is_given)
-        put_bool("cdc", o->cdc, out);
+    if (!o->changes.is_given) /* release 0.2.4 may have stored true, which captures nothing */
+        put_bool("cdc", false, out);
     put_text("comment", o->comment, out);
     put_map("compaction", &o->compaction, out);
     put_map("compression", &o->compression, out);

@@ -2,6 +2,7 @@
  * follows the log. */
 #include "cql/lang/parse.h"
 #include "cql/plan/ddl/ddl.h"
+#include "cql/schema/describe/describe.h"
 #include "cql/schema/describe/diff.h"
 
 #include <setjmp.h>
@@ -175,6 +176,22 @@ static void test_several_at_once(void **state)
           "CREATE TYPE n.y (a int)", "CREATE TABLE n.x (a int PRIMARY KEY, b frozen<y>)");
 }
 
+/* Release 0.2.4 accepted cdc = true. A restore creates a table from its description. */
+static void test_a_stored_boolean_cdc_is_read_and_can_be_restored(void **state)
+{
+    (void)state;
+    struct schema *old = apply(apply(schema_initial(), base[0]), base[2]);
+    ((struct table *)schema_table(old, bytes_str("k"), bytes_str("t")))->options.cdc = true;
+    struct schema *s = apply(copy(old), "ALTER TABLE k.t WITH comment = 'x'");
+    struct buf text = {0};
+    describe_table(schema_table(s, bytes_str("k"), bytes_str("t")), false, &text);
+    buf_u8(&text, 0);
+    schema_unref(apply(apply(schema_initial(), base[0]), (const char *)text.p));
+    buf_free(&text);
+    schema_unref(s);
+    schema_unref(old);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -184,6 +201,7 @@ int main(void)
         cmocka_unit_test(test_views),
         cmocka_unit_test(test_a_table_made_anew_is_another),
         cmocka_unit_test(test_several_at_once),
+        cmocka_unit_test(test_a_stored_boolean_cdc_is_read_and_can_be_restored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
