@@ -207,6 +207,8 @@ static err_t compile_column(struct compile *c, const struct table *t, const stru
     TRY(check_column(c, r, columns[0]));
     struct receiver receiver = receiver_of_column(t, columns[0]);
     struct term *term;
+    if (r->op != AST_OP_EQ && r->op != AST_OP_IN) /* then the value is no routing key */
+        receiver.column = NULL;
     if (is_in(r->op))
         return compile_in_column(c, r, &receiver, columns, out);
     if (r->kind == AST_RELATION_MAP_ENTRY || operator_is_contains(r->op))

@@ -420,6 +420,17 @@ static void test_statement_metadata(void **state)
                 bytes_equal_str(s->binds[2].name, "[limit]"));
     assert_int_equal(s->pk_bind_count, 1);
     assert_int_equal(s->pk_bind_indexes[0], 1);
+    static const char *const unrouted[] = {"k > ?", "k BETWEEN ? AND ?", "k != ?", "k NOT IN (?)"};
+    for (size_t i = 0; i < sizeof unrouted / sizeof *unrouted; i++) {
+        struct statement *other;
+        assert_int_equal(
+            statement_compile(
+                arena_printf(&d->f.arena, "SELECT v FROM t WHERE %s ALLOW FILTERING", unrouted[i]),
+                d->f.schema, bytes_str("ks"), NULL, &other, &fail),
+            OK);
+        assert_int_equal(other->pk_bind_count, 0);
+        statement_unref(other);
+    }
     assert_int_equal(statement_consistency(s, CL_ONE), CL_LOCAL_QUORUM);
     struct exec_env env = {.arena = &d->f.arena, .fail = &fail};
     int64_t us;
