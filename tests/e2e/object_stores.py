@@ -143,6 +143,7 @@ class Mock(Server, Client):
         self.expired = set()
         self.identity_token = None
         self.lacks_extensions = False  # conditional writes, and DeleteObjects
+        self.ignores_ranges = False
         self.hosts = set()
         self.has_object_lock = False
         self.throttled = set()  # the keys for which DeleteObjects fails
@@ -230,7 +231,7 @@ class Mock(Server, Client):
         if q.command == 'DELETE':
             self.objects.pop(key, None)
             return 204, b''
-        if key in self.objects and 'Range' in q.headers:
+        if key in self.objects and 'Range' in q.headers and not self.ignores_ranges:
             first, last = map(int, q.headers['Range'].removeprefix('bytes=').split('-'))
             part = self.objects[key][first:last + 1]
             return (206, part) if part else error(416, 'InvalidRange')

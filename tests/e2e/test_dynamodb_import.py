@@ -446,7 +446,9 @@ def test_a_cluster_that_loses_a_node(make_cluster, tmp_path):
         'DESCRIBE ONLY KEYSPACE dynamodb').rows[0][-1]
 
 
-def test_a_bucket(move, store):  # noqa: F811
+@pytest.mark.parametrize('ignores_ranges', [False, True])
+def test_a_bucket(move, store, monkeypatch, ignores_ranges):  # noqa: F811
+    monkeypatch.setattr(store, 'ignores_ranges', ignores_ranges, raising=False)
     r = random.Random(1)
     table = [item(i, b={'B': r.randbytes(300_000)}) for i in range(30)]  # two parts of a download
     move.amazon.full(table, files=1)

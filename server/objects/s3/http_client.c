@@ -107,8 +107,12 @@ void http_give_up(void)
 static size_t take_body(char *p, size_t size, size_t n, void *ctx)
 {
     struct http_call *c = ctx;
-    if (c->response->n + size * n > c->response_bytes_max)
-        return 0;
+    if (c->response->n + size * n > c->response_bytes_max) {
+        if (c->status != 200 || c->spill == NULL || !c->spill(c))
+            return 0;
+        c->spilled_bytes += c->response->n;
+        c->response->n = 0;
+    }
     buf_put(c->response, p, size * n);
     return size * n;
 }
@@ -117,6 +121,8 @@ static size_t take_header(char *p, size_t size, size_t n, void *ctx)
 {
     static const char name[] = "x-amz-bucket-region:";
     struct http_call *c = ctx;
+    if (bytes_starts_with(bytes_of(p, size * n), bytes_str("HTTP/"))) /* for take_body() */
+        c->status = memmem(p, size * n < 12 ? size * n : 12, " 200", 4) ? 200 : 0;
     if (size * n >= sizeof name && strncasecmp(p, name, sizeof name - 1) == 0) {
         struct bytes value =
             ascii_trim(bytes_skip(bytes_of(p, size * n), sizeof name - 1), " \t\r\n");
@@ -233,7 +239,7 @@ static err_t judge_response(const struct http_call *c, struct bytes server, stru
 static err_t attempt(CURL *h, struct http_call *c, char *error, struct fail *fail)
 {
     struct bytes server = server_of(c->url);
-    c->response->n = 0;
+    c->response->n = c->spilled_bytes = 0;
     *error = 0;
     CURLcode code = curl.easy_perform(h);
     const char *why = *error ? error : curl.easy_strerror(code);

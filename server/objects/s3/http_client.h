@@ -15,6 +15,10 @@ struct http_call {
     const char *ca_file;        /* NULL: the system's certificates are trusted */
     /* A larger response is ERR_CORRUPT if its status is 200, and ERR_IO otherwise. */
     size_t response_bytes_max;
+    /* If this is set, a response with status 200 may have any size: whenever `response` is full, it
+     * is handed over as the bytes from `spilled_bytes` on, and emptied. False ends the call. */
+    bool (*spill)(const struct http_call *c);
+    void *ctx;
     /* Until this time of monotonic_ms(), attempts that the server throttles are not counted. */
     int64_t deadline_ms;
     uint32_t attempts_max; /* 0: eight */
@@ -24,6 +28,7 @@ struct http_call {
 
     long status;
     struct buf *response;
+    uint64_t spilled_bytes; /* that come before `response` */
     char bucket_region[64]; /* from the header x-amz-bucket-region */
 };
 

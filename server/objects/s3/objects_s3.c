@@ -11,6 +11,7 @@
 #include "server/os/monotonic.h"
 #include "server/os/whole_file.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <openssl/evp.h>
 #include <stdio.h>
@@ -51,13 +52,16 @@ struct request {
     const char *query; /* NULL, or in canonical form */
     bool is_exclusive; /* of a PUT */
     const char *range; /* of a GET: NULL, or the header that asks for PART_BYTES */
+    int fd;            /* with a range: the file of the download */
     struct bytes body;
     struct buf *response;
     int64_t deadline_ms; /* as in struct http_call; 0: after HTTP_RETRY_MS */
 
     long status;
-    char code[64];    /* of an error */
-    char reason[700]; /* of an error, for the user */
+    uint64_t spilled_bytes; /* as in struct http_call */
+    int write_errno;        /* of the file */
+    char code[64];          /* of an error */
+    char reason[700];       /* of an error, for the user */
 };
 
 static void put_url(const struct bucket *b, const struct request *q, struct buf *out)
@@ -118,6 +122,25 @@ static void make_headers(const struct bucket *b, const struct request *q,
         *next = b->kms_key;
 }
 
+static bool write_part(struct request *q, uint64_t at)
+{
+    const struct buf *part = q->response;
+    for (size_t done = 0; done < part->n;) {
+        ssize_t n = pwrite(q->fd, part->p + done, part->n - done, (off_t)(at + done));
+        if (n < 0) {
+            q->write_errno = errno;
+            return false;
+        }
+        done += (size_t)n;
+    }
+    return true;
+}
+
+static bool spill(const struct http_call *call)
+{
+    return write_part(call->ctx, call->spilled_bytes);
+}
+
 /* The store compares the body with its SHA-256, so what is damaged on the way is refused. */
 static err_t send_signed(struct bucket *b, struct request *q, const struct s3_credentials *c)
 {
@@ -133,6 +156,8 @@ static err_t send_signed(struct bucket *b, struct request *q, const struct s3_cr
                              .ca_file = b->identity.ca_file,
                              .deadline_ms = q->deadline_ms,
                              .response = q->response,
+                             .spill = q->range ? spill : NULL,
+                             .ctx = q,
                              .response_bytes_max = q->range ? PART_BYTES
                                                    : q->key ? b->objects.bytes_max
                                                             : DOCUMENT_BYTES_MAX};
@@ -140,6 +165,7 @@ static err_t send_signed(struct bucket *b, struct request *q, const struct s3_cr
     call.headers = all.lines;
     err_t err = http_call(&call, b->objects.fail);
     q->status = call.status;
+    q->spilled_bytes = call.spilled_bytes;
     *q->code = *q->reason = 0;
     if (err == OK && q->status / 100 != 2)
         note_error(b, q, &call, c);
@@ -202,24 +228,26 @@ static err_t get(struct objects *o, const char *key, struct buf *out)
     return judge_read(o, &q);
 }
 
-/* The status 416 says that the range begins at the end, and 200 that the store has sent all. */
+/* The status 416 says that the range begins at the end, and 200 that the store has ignored the
+ * range and sent the whole object (RFC 9110, 14.2). */
 static err_t download_parts(struct objects *o, const char *key, int fd, const char *path,
                             struct buf *part)
 {
     for (unsigned long long at = 0;; at += PART_BYTES) {
         char range[64];
         snprintf(range, sizeof range, "range:bytes=%llu-%llu", at, at + PART_BYTES - 1);
-        struct request q = {.method = "GET", .key = key, .range = range, .response = part};
-        TRY(exchange(bucket_of(o), &q));
-        if (q.status == 416)
+        struct request q = {
+            .method = "GET", .key = key, .range = range, .fd = fd, .response = part};
+        err_t err = exchange(bucket_of(o), &q);
+        if (err == OK && q.status == 416)
             return OK;
-        TRY(judge_read(o, &q));
-        for (size_t done = 0; done < part->n;) {
-            ssize_t n = pwrite(fd, part->p + done, part->n - done, (off_t)(at + done));
-            if (n < 0)
-                return whole_file_fail(o->fail, "write", path);
-            done += (size_t)n;
+        if (err == OK && (err = judge_read(o, &q)) == OK)
+            write_part(&q, q.status == 206 ? at : q.spilled_bytes);
+        if (q.write_errno) {
+            errno = q.write_errno;
+            return whole_file_fail(o->fail, "write", path);
         }
+        TRY(err);
         if (q.status != 206 || part->n < PART_BYTES)
             return OK;
     }
