@@ -6,7 +6,7 @@
 #include "server/dynamodb/changes.h"
 #include "server/execute/own_statements.h"
 
-enum { DAY_S = 86400, PERIOD_DAYS_MAX = 35 };
+enum { DAY_S = 86400 };
 static const char period_name[] = "RecoveryPeriodInDays";
 
 struct recovery {
@@ -28,13 +28,10 @@ static int64_t existed_s(const struct table *t)
     return has_time ? uuid_time_ms(bytes_of(t->id.b, sizeof t->id.b)) / 1000 + 2 : 0;
 }
 
-static void set_window(struct arena *a, struct json *out, const struct recovery *x,
-                       const struct json *definition)
+static void set_window(struct arena *a, struct json *out, const struct recovery *x)
 {
-    int64_t days = json_get_integer(definition, period_name, PERIOD_DAYS_MAX),
-            earliest_s = (x->earliest_ms + 999) / 1000, latest_s = x->latest_ms / 1000;
-    if (days > x->keep_s / DAY_S)
-        days = x->keep_s / DAY_S;
+    int64_t days = x->keep_s / DAY_S, earliest_s = (x->earliest_ms + 999) / 1000,
+            latest_s = x->latest_ms / 1000;
     if (days > 0)
         json_set(a, out, period_name, json_of_integer(a, days));
     if (earliest_s < existed_s(x->table))
@@ -45,14 +42,14 @@ static void set_window(struct arena *a, struct json *out, const struct recovery 
     json_set(a, out, "LatestRestorableDateTime", json_of_integer(a, latest_s));
 }
 
-static err_t respond(struct call *c, const struct recovery *x, const struct json *definition)
+static err_t respond(struct call *c, const struct recovery *x)
 {
     struct arena *a = &c->arena;
     struct json *out = json_new(a, JSON_MAP), *recovery = json_new(a, JSON_MAP);
     json_set(a, recovery, "PointInTimeRecoveryStatus",
              json_of_text(a, bytes_str(is_covered(x) ? "ENABLED" : "DISABLED")));
     if (is_covered(x))
-        set_window(a, recovery, x, definition);
+        set_window(a, recovery, x);
     json_set(a, out, "ContinuousBackupsStatus", json_of_text(a, bytes_str("ENABLED")));
     json_set(a, out, "PointInTimeRecoveryDescription", recovery);
     return call_respond_with(c, "ContinuousBackupsDescription", out);
@@ -100,8 +97,7 @@ static err_t read_backup(struct call *c, err_t (*then)(struct call *c))
 
 static err_t describe(struct call *c)
 {
-    const struct recovery *x = c->state;
-    return respond(c, x, x->table->items->json);
+    return respond(c, c->state);
 }
 
 err_t serve_describe_continuous_backups(struct call *c)
@@ -125,16 +121,17 @@ static err_t check_wish(struct call *c, const struct recovery *x, bool enables, 
     if (enables && !is_covered(x))
         return call_invalid(c, "Point-in-time recovery needs the commit log. To turn it on, run: "
                                "ALTER KEYSPACE " DYNAMODB_KEYSPACE " WITH durable_writes = true");
-    if (days * DAY_S > x->keep_s)
+    if (days && days != x->keep_s / DAY_S)
         return call_invalid(c,
-                            "The cluster's continuous backup keeps less than %s. To raise that, "
-                            "run: nodetool backup --continuous --keep %lldd LOCATION",
-                            period_name, (long long)days);
+                            "The cluster's continuous backup keeps all tables for %lld days, and "
+                            "a table cannot have another %s. Leave it out, or run: nodetool backup "
+                            "--continuous --keep %lldd LOCATION",
+                            (long long)(x->keep_s / DAY_S), period_name, (long long)days);
     return OK;
 }
 
-/* The definition keeps the period, so that tables with different ones each report their own. It is
- * written in any case, so the caller needs the permission ALTER. */
+/* The definition is written, so that the caller needs the permission ALTER. That also removes the
+ * period that release 0.2.4 has stored in it. */
 static err_t update(struct call *c)
 {
     const struct recovery *x = c->state;
@@ -142,9 +139,9 @@ static err_t update(struct call *c)
     TRY(check_wish(c, x, json_get_truth(wish, "PointInTimeRecoveryEnabled", false),
                    json_get_integer(wish, period_name, 0)));
     struct json *definition = table_change_begin(c, x->table, NULL)->definition;
-    json_set(&c->arena, definition, period_name, json_get(wish, period_name));
+    json_set(&c->arena, definition, period_name, NULL);
     TRY(table_change_read(c));
-    TRY(respond(c, x, definition)); /* an error of the change replaces it */
+    TRY(respond(c, x)); /* an error of the change replaces it */
     return table_change_apply(c);
 }
 

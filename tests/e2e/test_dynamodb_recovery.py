@@ -58,11 +58,11 @@ def test_a_request_succeeds_only_if_the_backup_does_what_it_asks(make_cluster, t
     nodetool(node, 'backup', '--continuous', '--keep', '10d', str(tmp_path))
     assert recovery(db)['PointInTimeRecoveryStatus'] == 'ENABLED'
     assert update(db)[DAYS] == 10
-    assert update(db, RecoveryPeriodInDays=7)[DAYS] == recovery(db)[DAYS] == 7
-    assert recovery(db, 'other')[DAYS] == 10
-    assert '--keep 11d' in why_not(db, RecoveryPeriodInDays=11)
+    assert update(db, RecoveryPeriodInDays=10)[DAYS] == recovery(db, 'other')[DAYS] == 10
+    for days in 9, 11:
+        assert f'--keep {days}d' in why_not(db, RecoveryPeriodInDays=days)
     assert 'nodetool disablecontinuousbackup' in why_not(db, False)
-    for keep, days in ('3d', [3, 3]), ('100d', [7, 35]), ('1h', [None, None]):
+    for keep, days in ('3d', [3, 3]), ('100d', [100, 100]), ('1h', [None, None]):
         nodetool(node, 'backup', '--continuous', '--keep', keep, str(tmp_path))
         assert [recovery(db, name).get(DAYS) for name in ('things', 'other')] == days
 

@@ -150,7 +150,7 @@ def table_examples():
     yield 'UpdateTimeToLive', {**OLD,
                                'TimeToLiveSpecification': {'Enabled': True, 'AttributeName': 't'}}
     yield 'UpdateContinuousBackups', {**OLD, 'PointInTimeRecoverySpecification': {
-        'PointInTimeRecoveryEnabled': True, 'RecoveryPeriodInDays': 7}}
+        'PointInTimeRecoveryEnabled': True, 'RecoveryPeriodInDays': 14}}
     yield 'TagResource', {'ResourceArn': arn('old'), 'Tags': [{'Key': 'c', 'Value': 'd'}]}
     yield 'UntagResource', {'ResourceArn': arn('old'), 'TagKeys': ['a']}
 

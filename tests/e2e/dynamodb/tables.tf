@@ -72,6 +72,6 @@ resource "aws_dynamodb_table" "orders" {
 
   point_in_time_recovery {
     enabled                 = true
-    recovery_period_in_days = var.changed ? 7 : null
+    recovery_period_in_days = var.changed ? 14 : null
   }
 }
