@@ -27,11 +27,23 @@ static err_t unprepared(struct request *r, struct bytes id, const struct prepare
                     (int)hex.n, hex.p ? (const char *)hex.p : "");
 }
 
+/* gocql up to 1.7 ignores the metadata of rows if it has asked to omit it. Its older versions send
+ * no DRIVER_NAME. Other drivers read the metadata whenever the response has it. */
+static bool may_ignore_metadata(const struct caller *c)
+{
+    static const struct bytes gocql = {(const uint8_t *)"gocql", 5};
+    for (struct bytes rest = c->driver_name; rest.n >= gocql.n; rest = bytes_skip(rest, 1))
+        if (bytes_equal_nocase(bytes_of(rest.p, gocql.n), gocql))
+            return true;
+    return c->driver_name.n == 0;
+}
+
 /* Whether r was made with the shape that p has now, as far as r relies on it. It seems that r's
  * caller used p when it had another one. */
 static bool knows_shape(const struct request *r, const struct prepared *p, struct bytes metadata_id)
 {
-    return r->caller->id > (r->knows_columns ? p->suspects_last : p->binds_suspects_last) ||
+    bool relies_on_columns = r->knows_columns && may_ignore_metadata(r->caller);
+    return r->caller->id > (relies_on_columns ? p->suspects_last : p->binds_suspects_last) ||
            bytes_equal(metadata_id, bytes_of(p->metadata_id, sizeof p->metadata_id)) ||
            heard_knows(r->caller, p->shape);
 }

@@ -238,6 +238,44 @@ static void test_columns_are_taken_from_the_answer(void **state)
     assert_int_equal(execute(two, id, true), UNPREPARED);
 }
 
+static void reopen_as(struct client *by, const char *driver)
+{
+    struct buf b = {0};
+    client_close(by);
+    *by = (struct client){.w = &w, .version = 4};
+    shard_begin_turn(&w.shards[0], w.now);
+    by->session = session_open(&w.shards[0].sessions, "127.0.0.1", 1234);
+    buf_be16(&b, 2);
+    wire_put_cstring(&b, "CQL_VERSION");
+    wire_put_cstring(&b, "3.0.0");
+    wire_put_cstring(&b, "DRIVER_NAME");
+    wire_put_cstring(&b, driver);
+    client_send(by, OPCODE_STARTUP, buf_bytes(&b));
+    buf_free(&b);
+    assert_int_equal(client_receive(by).e.opcode, OPCODE_READY);
+}
+
+/* Only a driver that would ignore the metadata of the rows is asked to prepare twice. */
+static void test_one_prepare_is_enough_for_drivers_that_read_metadata(void **state)
+{
+    (void)state;
+    struct client *rust = &c[0], *go = &c[WORLD_SHARDS];
+    reopen_as(rust, "ScyllaDB Rust Driver");
+    reopen_as(go, "github.com/gocql/gocql");
+    struct id id = prepare(rust, all);
+    for (struct client *each = rust; each <= go; each += WORLD_SHARDS) {
+        execute_send(each, id, false);
+        execute_send(each, id, false);
+        assert_int_equal(executed(each) + executed(each), 6);
+    }
+    define("ALTER TABLE k.t ADD c int");
+    for (struct client *each = rust; each <= go; each += WORLD_SHARDS) {
+        assert_int_equal(execute(each, id, false), UNPREPARED);
+        prepare(each, all);
+        assert_int_equal(execute(each, id, false), each == rust ? 4 : UNPREPARED);
+    }
+}
+
 static bool has_metadata(struct client *by, struct id id)
 {
     execute_send(by, id, false);
@@ -387,6 +425,7 @@ int main(void)
         T(test_each_client_hears_of_it),
         T(test_requests_on_their_way),
         T(test_columns_are_taken_from_the_answer),
+        T(test_one_prepare_is_enough_for_drivers_that_read_metadata),
         T(test_columns_come_with_rows_after_a_change),
         T(test_in_a_batch),
         T(test_change_overtakes_prepare),
