@@ -26,6 +26,7 @@ struct call {
     struct bytes endpoint, region; /* as the client names them */
     /* An SDK sends the same with all attempts. It may be empty, and is valid in call_begin(). */
     struct bytes invocation_id;
+    uint8_t attempt; /* as in struct request */
 
     /* Neither needs to be set. `take` gets errors too, and may return call_fail_as(). An error of
      * either ends the call, once no answer is pending. */

@@ -263,6 +263,27 @@ static err_t check_rate(struct call *call)
                      most);
 }
 
+/* Returns 0 unless the text begins with a number that fits a u8 once `first` is added. */
+static uint8_t leading_number(struct bytes text, unsigned first)
+{
+    unsigned n = 0;
+    size_t i = 0;
+    for (; i < text.n && n <= UINT8_MAX && text.p[i] >= '0' && text.p[i] <= '9'; i++)
+        n = n * 10 + (text.p[i] - '0');
+    return i && n + first <= UINT8_MAX ? (uint8_t)(n + first) : 0;
+}
+
+/* Current SDKs count attempts, as in "attempt=1; max=3". Older ones count retries: "0/0/500". */
+static uint8_t attempt_of(const struct http_message *m)
+{
+    struct bytes request = http_header(m, HEADER_SDK_REQUEST), name = bytes_str("attempt=");
+    for (; request.n; request = bytes_skip(request, 1))
+        if (bytes_starts_with(request, name))
+            return leading_number(bytes_skip(request, name.n), 0);
+    struct bytes retry = http_header(m, HEADER_SDK_RETRY);
+    return leading_number(retry.n ? retry : http_header(m, HEADER_PHP_RETRY), 1);
+}
+
 static void serve(struct http_connection *http)
 {
     struct dynamodb_connection *c = of_http(http);
@@ -282,6 +303,7 @@ static void serve(struct http_connection *http)
     call->invocation_id = http_header(m, HEADER_INVOCATION_ID);
     if (call->invocation_id.n == 0)
         call->invocation_id = http_header(m, HEADER_PHP_INVOCATION_ID);
+    call->attempt = attempt_of(m);
     err_t err = authenticate(&c->credentials, m, call);
     if (err == OK) {
         c->is_authenticated = true;

@@ -173,8 +173,10 @@ static err_t write_item(struct call *c, enum item_action_kind kind)
     c->take = take_write;
     struct request *r = call_request(c, 0);
     /* A repeated put or deletion never counts twice, so it is not worth a receipt. */
-    if (kind == ITEM_UPDATE && c->invocation_id.n && !item_action_is_idempotent(&x->step.action))
+    if (kind == ITEM_UPDATE && c->invocation_id.n && !item_action_is_idempotent(&x->step.action)) {
         r->request_id = receipt_id(c, x->step.table);
+        r->attempt = c->attempt;
+    }
     execute_items(r, &x->step, 1, &c->loan);
     return OK;
 }

@@ -13,6 +13,8 @@
 #include "server/execute/execute.h"
 #include "server/message/message.h"
 
+enum { CAS_ATTEMPT_MAX = 127 };
+
 /* How far an operation had come when it failed, which decides what its client is told. */
 enum cas_stage {
     CAS_NOTHING_DONE,
@@ -44,6 +46,7 @@ struct message_cas {
     struct request_loan *loan; /* NULL, or the memory of the run's steps */
     /* Of one action on an item, which its client may send again: see server/paxos/receipts.h. */
     bool has_receipt;
+    uint8_t attempt; /* 1 to CAS_ATTEMPT_MAX; 0: unknown */
     struct uuid receipt;
     /* No other node is asked to judge it, or not again. */
     bool stays;

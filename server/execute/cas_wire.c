@@ -138,6 +138,8 @@ void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc)
         put_steps(out, steps, steps_count);
         if (c->has_receipt)
             buf_put(out, c->receipt.b, sizeof c->receipt.b);
+        if (c->attempt)
+            buf_u8(out, c->attempt);
         return;
     }
     buf_varint(out, c->parts_count);
@@ -274,7 +276,9 @@ static err_t take_items(struct execute_host *h, struct cur *in, struct exec_env 
     for (uint64_t i = 0; i < count; i++)
         TRY(take_step(h, in, c, &steps[i]));
     struct bytes receipt = cur_take(in, c->has_receipt ? sizeof c->receipt.b : 0);
-    if (!cur_ok(in) || !cur_at_end(in) || (c->has_receipt && count > 1))
+    c->attempt = c->has_receipt && !cur_at_end(in) ? cur_u8(in) : 0;
+    if (!cur_ok(in) || !cur_at_end(in) || (c->has_receipt && count > 1) ||
+        c->attempt > CAS_ATTEMPT_MAX)
         return ERR_CORRUPT;
     if (c->has_receipt)
         memcpy(c->receipt.b, receipt.p, receipt.n);

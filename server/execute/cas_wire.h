@@ -10,7 +10,8 @@
  *               8: it has checks (checks.h) | 16: now_s is the client's now_in_seconds |
  *               32: it has a record of calls (round_calls.h), and outcome 5 is understood |
  *               64: it is of items. After the timestamp come count varint and so many steps |
- *               128: the id of its receipt, 16 bytes, follows its steps
+ *               128: the id of its receipt, 16 bytes, follows its steps, and then the number of
+ *               its attempt as a u8, if that is known and the feature SPARES is in force
  *   step      = table id 16 bytes, incarnation varint, kind of action u8, u8 (1: it wants
  *               images | 2: it is an expiry), the action's parameters as JSON lstr. A record of an
  *               export has 128 | its enum item_import as its kind, and itself as its parameters

@@ -444,6 +444,9 @@ static err_t begin_items(struct request *r, struct item_step *steps, size_t coun
     c->has_receipt = count == 1 && r->request_id.n == sizeof c->receipt.b;
     if (c->has_receipt)
         memcpy(c->receipt.b, r->request_id.p, sizeof c->receipt.b);
+    if (c->has_receipt && r->attempt <= CAS_ATTEMPT_MAX &&
+        r->host->coord.view->features >= FEATURE_SPARES)
+        c->attempt = r->attempt;
     err_t err = items_begin(steps, count, &env, &c->run);
     if (err != OK)
         return take_failure(r, err);

@@ -65,6 +65,7 @@ struct request {
     uint16_t consistency;
     /* The protocol may set these before it has the request executed. */
     struct bytes request_id; /* see cql/plan/write/request_id.h; or null */
+    uint8_t attempt;         /* its number among those with that id, from 1; 0: unknown */
     bool knows_columns;      /* its client has the statement's result columns */
     bool page_may_be_empty;  /* see select_end_among_dead() */
     uint32_t page_bytes;     /* a page ends with the row that makes it so large; 0: the default */

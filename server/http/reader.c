@@ -53,6 +53,9 @@ static const struct bytes header_names[HEADERS] = {
     [HEADER_AMZ_TARGET] = NAME("x-amz-target"),
     [HEADER_INVOCATION_ID] = NAME("amz-sdk-invocation-id"),
     [HEADER_PHP_INVOCATION_ID] = NAME("aws-sdk-invocation-id"),
+    [HEADER_SDK_REQUEST] = NAME("amz-sdk-request"),
+    [HEADER_SDK_RETRY] = NAME("amz-sdk-retry"),
+    [HEADER_PHP_RETRY] = NAME("aws-sdk-retry"),
 #undef NAME
 };
 

@@ -7,6 +7,8 @@
 #include "cql/types/value.h"
 #include "server/paxos/cells.h"
 
+enum { HAS_ATTEMPT = CAS_ATTEMPT_MAX + 1 };
+
 /* Returns a key with that token, so that the receipts have the replicas and the shard of their
  * partition. The partition's own key could be one that their table uses for something else. */
 static struct bytes key_of(struct token token, struct arena *a)
@@ -101,8 +103,10 @@ bool receipt_recall(const struct schema *s, struct message_cas *c, struct bytes 
     struct bytes answer = search_found(found, &c->receipt);
     if (answer.n == 0 && attached.n)
         answer = search_attached(s, attached, c);
-    if (answer.n == 0)
+    if (answer.n == 0 || answer.p[0] == (HAS_ATTEMPT | c->attempt))
         return false;
+    if (answer.p[0] & HAS_ATTEMPT)
+        answer = bytes_skip(answer, 1);
     c->verdict = (struct cas_verdict){.applied = true,
                                       .rows = buf_in(&c->answer),
                                       .rows_count = 1,
@@ -122,8 +126,12 @@ void receipt_attach(const struct execute_host *h, struct message_cas *c)
     const struct table *t = tokens ? tokens : cells_own_table(h->schema);
     struct arena *a = &c->answer;
     struct buf body = buf_in(a), receipt = buf_in(a), list = buf_in(a), whole = buf_in(a);
+    struct buf answer = buf_in(a);
+    if (c->attempt)
+        buf_u8(&answer, HAS_ATTEMPT | c->attempt);
+    buf_put_bytes(&answer, buf_bytes(&c->verdict.rows));
     struct cell cell =
-        cells_make(t, tokens ? "item" : "proposal", h->now.wall.us, buf_bytes(&c->verdict.rows));
+        cells_make(t, tokens ? "item" : "proposal", h->now.wall.us, buf_bytes(&answer));
     struct row_builder b;
     cell.flags = CELL_EXPIRING;
     cell.ttl = ITEMS_TOKEN_TTL_S;

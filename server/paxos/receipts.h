@@ -1,6 +1,8 @@
 /* Receipts keep an operation that its client sends again from being applied twice. The client names
  * all its attempts with one id (message_cas.receipt). An operation that writes also writes its
- * answer under that id, and one that finds a receipt gives that answer and writes nothing.
+ * answer under that id, and one that finds a receipt gives that answer and writes nothing. A client
+ * sends each attempt once, so an operation that finds the number of its own attempt in the receipt
+ * is another call that has drawn the same id, and is applied.
  *
  * A receipt is a row of the keyspace's table of request tokens, with the token of its partition. So
  * it is streamed and repaired with its range, until it expires. It is attached to the mutation
@@ -8,8 +10,9 @@
  * before any later decision, and the next PREPARE finds it. Until the feature SPARES is in force,
  * receipts are written to each replica's own system.paxos.
  *
- *   ids   = 16 bytes *
- *   found = (id 16 bytes, answer lstr) * */
+ *   ids    = 16 bytes *
+ *   found  = (id 16 bytes, answer lstr) *
+ *   answer = [128 | attempt u8], the row of item_result_read(), which begins below 128 */
 #ifndef SERVER_PAXOS_RECEIPTS_H
 #define SERVER_PAXOS_RECEIPTS_H
 

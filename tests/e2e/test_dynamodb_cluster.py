@@ -132,10 +132,17 @@ def test_a_retry_of_an_sdk_gets_the_first_answer(make_cluster, count, header):
     cluster = make_cluster({'dc1': count}, *SETTINGS)
     table = create(clients_of(cluster)[0], **STREAM)
 
+    attempts = {invocation: itertools.count() for invocation in 'abcd'}
+
     def invoke(node, invocation, operation, **parameters):
         def name(request, **_):
-            del request.headers['amz-sdk-invocation-id']
+            del request.headers['amz-sdk-invocation-id'], request.headers['amz-sdk-request']
             request.headers[header] = invocation
+            retries = next(attempts[invocation])
+            if header.startswith('aws'):
+                request.headers['aws-sdk-retry'] = f'{retries}/0'
+            else:
+                request.headers['amz-sdk-request'] = f'attempt={retries + 1}; max=20'
         db = dynamo.client(url_of(node))
         db.meta.events.register('before-send', name)
         return getattr(db, operation)(TableName=table, **parameters)
@@ -155,6 +162,11 @@ def test_a_retry_of_an_sdk_gets_the_first_answer(make_cluster, count, header):
     cluster.start(first)
     assert clusters.eventually(lambda: add(first, 'b')) == 2
     assert len(Reader(url_of(last), table).wait_for(4)) == 4
+    # Two processes draw the same id, and each makes a first attempt. The second one then retries.
+    for expected, node in enumerate([first, *cluster.nodes], 13):
+        attempts['d'] = itertools.count()
+        assert add(node, 'd') == expected
+    assert add(first, 'd') == expected
 
 
 @pytest.mark.slow
