@@ -186,11 +186,7 @@ static void end_list(struct listing *l)
 void describe_run(struct shell *s, const struct command *c)
 {
     if (s->release.n > 0 && s->release.p[0] < '4' && s->release.n > 1 && s->release.p[1] == '.') {
-        shell_print(s,
-                    "\nWARN: DESCRIBE|DESC was moved to server side in Cassandra 4.0. As a "
-                    "consequence DESCRIBE|DESC will not work in cqlsh '" SHELL_VERSION
-                    "' connected to Cassandra '%.*s', the version that you are connected to. "
-                    "DESCRIBE does not exist server side prior Cassandra 4.0.\n",
+        shell_error(s, "DESCRIBE needs Cassandra 4.0 or later, and the server has version %.*s",
                     BYTES_FMT(buf_bytes(&s->release)));
         return;
     }

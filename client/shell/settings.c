@@ -89,18 +89,10 @@ static void load_ini(struct loader *l, const char *path, struct ini *out)
 
 static void load_cqlshrc(struct loader *l)
 {
-    const char *standard = path_expand(bytes_str("~/.cassandra/cqlshrc"), l->a);
-    l->s->cqlshrc_path = standard;
-    if (l->arguments->cqlshrc != NULL) {
-        const char *path = path_expand(bytes_str(l->arguments->cqlshrc), l->a);
-        if (access(path, F_OK) == 0)
-            l->s->cqlshrc_path = path;
-        else
-            fprintf(stderr,
-                    "\nWarning: Specified cqlshrc location `%s` does not exist.  Using `%s` "
-                    "instead.\n\n",
-                    path, standard);
-    }
+    const char *given = l->arguments->cqlshrc;
+    l->s->cqlshrc_path = path_expand(bytes_str(given ? given : "~/.cassandra/cqlshrc"), l->a);
+    if (given && access(l->s->cqlshrc_path, R_OK) != 0) /* the defaults may name another cluster */
+        fail_usage(l, "argument --cqlshrc: cannot read '@'", given);
     load_ini(l, l->s->cqlshrc_path, &l->s->cqlshrc);
     const char *history = getenv("CQL_HISTORY");
     l->s->history_path =
@@ -384,6 +376,7 @@ err_t settings_load(const struct arguments *arguments, struct arena *a, struct s
     out->pager = config(&l, "ui", "pager");
     out->debug = arguments->debug != NULL;
     out->no_file_io = arguments->no_file_io != NULL;
+    out->stop_on_error = arguments->stop_on_error != NULL;
     out->history_disabled =
         arguments->disable_history != NULL || config_bool(&l, "history", "disabled", false);
     out->file = arguments->file;

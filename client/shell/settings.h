@@ -19,7 +19,7 @@ struct settings {
     double connect_timeout_s, request_timeout_s, max_trace_wait_s;
     bool ssl, tls_verify;
     const char *tls_ca_file, *tls_cert_file, *tls_key_file;
-    bool color, tty, debug, history_disabled, no_file_io;
+    bool color, tty, debug, history_disabled, no_file_io, stop_on_error;
     const char *timestamp_format; /* NULL: the default */
     const char *pager;            /* NULL: cqlshrc names none */
     enum output output;

@@ -351,15 +351,25 @@ static void print_bad(struct shell *s, const struct splitter *t)
     s->input->line = next_line;
 }
 
-/* Runs the statements that are whole and forgets them. */
+static bool stops_at_error(const struct shell *s)
+{
+    return s->error_seen && s->settings->stop_on_error;
+}
+
+/* Runs the statements if they are whole, and forgets them. */
 static void run_statements(struct shell *s, enum split_state state)
 {
     struct input *in = s->input;
     struct splitter *t = &in->splitter;
+    s->error_seen &= !in->tty;
     if (state == SPLIT_BAD)
         print_bad(s, t);
+    else if (state == SPLIT_INCOMPLETE)
+        shell_error(s, "Incomplete statement at end of file");
     s->interrupted = false;
-    for (size_t i = 0; state == SPLIT_COMPLETE && i < t->statements_count && !in->stop; i++) {
+    for (size_t i = 0; state == SPLIT_COMPLETE && i < t->statements_count; i++) {
+        if (in->stop || stops_at_error(s))
+            break;
         struct command c;
         command_parse(t, &t->statements[i], &s->arena, &c);
         command_run(s, &t->statements[i], &c);
@@ -371,6 +381,7 @@ static void run_statements(struct shell *s, enum split_state state)
             break;
         }
     }
+    in->stop |= stops_at_error(s) && !in->tty;
     splitter_reset(t);
     arena_reset(&s->arena);
 }
@@ -381,11 +392,7 @@ static void end_of_input(struct shell *s)
     if (in->tty && s->terminal == NULL)
         shell_print(s, "\n");
     /* A shell command on a last line without line feed. */
-    enum split_state state = splitter_feed(&in->splitter, bytes_str("\n"));
-    if (state == SPLIT_COMPLETE || state == SPLIT_BAD)
-        run_statements(s, state);
-    else if (state == SPLIT_INCOMPLETE)
-        shell_error(s, "Incomplete statement at end of file");
+    run_statements(s, splitter_feed(&in->splitter, bytes_str("\n")));
 }
 
 /* Runs the present input to its end. */
@@ -413,14 +420,14 @@ static void run_input(struct shell *s)
     splitter_free(&in->splitter);
 }
 
-/* The settings that the file changes, its keyspace and its CAPTURE end with it, and its errors are
- * its own (cqlsh 6.2 runs it in a shell of its own). */
+/* The settings that the file changes, its keyspace and its CAPTURE end with it (cqlsh 6.2 runs it
+ * in a shell of its own). */
 void shell_source(struct shell *s, const char *name, struct bytes text)
 {
     struct session before = s->session;
     struct buf keyspace = {0};
     buf_set(&keyspace, buf_bytes(&before.keyspace));
-    bool captured = s->capture != NULL, error_seen = s->error_seen;
+    bool captured = s->capture != NULL;
     struct arena arena = s->arena; /* of the statement that called */
     arena_init(&s->arena, 0);
     struct input in = {.below = s->input, .name = name, .text = text, .line = 1};
@@ -429,7 +436,6 @@ void shell_source(struct shell *s, const char *name, struct bytes text)
     s->input = in.below;
     arena_free(&s->arena);
     s->arena = arena;
-    s->error_seen = error_seen;
     s->interrupted = false;
     if (!captured)
         shell_end_capture(s);
@@ -468,29 +474,34 @@ static bool zone_known(const char *zone)
     const struct zone *ignored;
     arena_init(&a, 0);
     const char *name = *zone == ':' ? zone + 1 : zone;
-    const char *folder = *name == '/' ? "" : "/usr/share/zoneinfo/";
-    const char *path = (const char *)arena_printf(&a, "%s%s", folder, name).p;
+    const char *folder = getenv("TZDIR");
+    folder = *name == '/' ? "" : folder && *folder ? folder : "/usr/share/zoneinfo";
+    const char *path = (const char *)arena_printf(&a, "%s/%s", folder, name).p;
     struct stat st;
-    bool known = *zone == 0 || strcmp(name, "UTC") == 0 ||
+    bool known = *name == 0 || strcmp(name, "UTC") == 0 || strcmp(name, "Etc/UTC") == 0 ||
+                 strcmp(name, "GMT") == 0 || strcmp(name, "/etc/localtime") == 0 ||
                  (strstr(name, "..") == NULL && stat(path, &st) == 0 && S_ISREG(st.st_mode)) ||
                  zone_of_rule(bytes_str(zone), &a, &ignored);
     arena_free(&a);
     return known;
 }
 
-/* $TZ, else cqlshrc's zone, else the system's. */
-static void set_zone(const struct settings *settings)
+/* $TZ, else cqlshrc's zone, else the system's. The C library takes an unknown zone for UTC, so COPY
+ * would store wrong times: then this returns false, with a message. */
+static bool set_zone(const struct settings *settings)
 {
-    const char *zone = settings->timezone, *tz = getenv("TZ");
-    if (zone != NULL && !zone_known(zone))
-        fprintf(stderr, "Warning: could not recognize timezone '%s' specified in cqlshrc\n\n",
-                zone);
-    else if (zone != NULL && *zone != 0 && tz == NULL)
+    const char *tz = getenv("TZ"), *zone = tz != NULL ? tz : settings->timezone;
+    if (zone != NULL && !zone_known(zone)) {
+        fprintf(stderr,
+                "cqlsh: error: %s names the unknown time zone '%s': correct the name, install the "
+                "package tzdata, or set TZ=UTC\n",
+                tz != NULL ? "TZ" : "cqlshrc", zone);
+        return false;
+    }
+    if (tz == NULL && zone != NULL && *zone != 0)
         setenv("TZ", zone, 1);
-    if (tz != NULL && !zone_known(tz))
-        fprintf(stderr, "Warning: could not recognize timezone '%s' from environment value TZ\n\n",
-                tz);
     tzset();
+    return true;
 }
 
 static void set_format(struct shell *s)
@@ -548,7 +559,7 @@ static int start(struct shell *s, struct bytes script)
         shell_print(s, "Use HELP for help.\n");
     }
     if (settings->execute != NULL) {
-        /* All of it at once, and what is not whole is dropped, as cqlsh does. */
+        /* All of it at once, as cqlsh does. */
         run_statements(s, splitter_feed(&in.splitter, bytes_str(settings->execute)));
         splitter_free(&in.splitter);
     } else {
@@ -583,7 +594,8 @@ static int run(const struct settings *settings, struct arena *a)
                 strerror(error), BYTES_FMT(name));
         return 1;
     }
-    set_zone(settings);
+    if (!set_zone(settings))
+        return 1;
     terminal_signals(!settings->tty);
     struct shell s = {.settings = settings,
                       .net = net_new(NULL),

@@ -60,7 +60,7 @@ struct shell {
     FILE *capture; /* NULL: results go to standard output */
     struct buf capture_name;
     int capture_error; /* errno of what it could not take */
-    bool error_seen;   /* of this input; SOURCE keeps its own */
+    bool error_seen;   /* in a script: since its start; else in the present line */
     bool interrupted;  /* ctrl-C ended the statement: the rest of the input line is dropped */
     unsigned history_shown;
 };

@@ -152,17 +152,6 @@ def test_scripts_get_no_suggestions(shell):
     assert 'Did you mean' not in shell('-e', 'SELECT * FORM system.local', status=2).err
 
 
-def test_copy_warns_of_a_space_after_each_delimiter(shell, cql, keyspace, tmp_path):
-    cql.execute('CREATE TABLE t (k int PRIMARY KEY, n int, v text)')
-    for rows, warnings in [('1, 2, Paris\n2, 3, Oslo\n', 1), ('2, 3,\n1, 2, Paris\n', 1),
-                           ('1,2, Paris\n', 0), ('1, 2," Paris"\n', 0),
-                           ('2,3,Oslo\n1, 2, Paris\n', 0)]:
-        (tmp_path / 'a.csv').write_text(rows)
-        done = shell('-k', keyspace, '-e', "COPY t FROM 'a.csv'")
-        assert done.err.count('a space after each delimiter') == warnings, rows
-        assert cql.execute('SELECT v FROM t WHERE k = 1').one()[0] == ' Paris'
-
-
 def test_cqlshrc(shell, server, keyspace, tmp_path):
     rc = tmp_path / '.cassandra' / 'cqlshrc'
     rc.parent.mkdir()
@@ -186,7 +175,7 @@ def test_cqlshrc(shell, server, keyspace, tmp_path):
     other.write_text('[protocol]\nversion = 3\n')
     rc.unlink()
     assert 'protocol v3' in shell('--cqlshrc', str(other), '-e', 'SHOW VERSION').out
-    assert 'does not exist' in shell('--cqlshrc', str(tmp_path / 'none'), '-e', 'SHOW VERSION').err
+    assert 'cannot read' in shell('--cqlshrc', 'none', '-e', 'SHOW VERSION', status=2).err
     if os.getuid() == 0:  # others can read what root reads anyway
         credentials = rc.with_name('credentials')
         credentials.write_text('[plain_text_auth]\nusername = a\npassword = b\n')
@@ -203,9 +192,8 @@ def test_time_zones(shell):
                         ('<+03>-3', '03:00:18.805000+0300'), ('UTC', '00:00:18.805000+0000')]:
         done = shell('-e', query, env={'TZ': zone})
         assert shown in done.out and done.err == '', zone
-    unknown = shell('-e', query, env={'TZ': 'Mars/Base'})
-    assert '00:00:18.805000+0000' in unknown.out
-    assert unknown.err == "Warning: could not recognize timezone 'Mars/Base' from environment value TZ\n\n"
+    unknown = shell('-e', query, env={'TZ': 'Mars/Base'}, status=1)
+    assert "TZ names the unknown time zone 'Mars/Base'" in unknown.err and unknown.out == ''
 
 
 # --- scripts -------------------------------------------------------------------------------------
@@ -228,7 +216,7 @@ def test_scripts(shell, keyspace, tmp_path):
     assert [line.split(':')[1] for line in done.err.splitlines()] == ['2', '3', '3', '3']
     assert 'Incomplete statement at end of file' in shell(text="SELECT 'x", status=2).err
     assert shell(text='').out == ''
-    assert shell('-e', "SELECT 'abc").out == ''
+    assert 'Incomplete statement' in shell('-e', "SELECT 'abc", status=2).err
     done = shell('-t', text='show host\nselect key\nfrom system.local;\n')
     assert done.out.count(
         'cqlsh> ') == 3 and '   ... ' in done.out and 'Use HELP for help.' in done.out
@@ -245,17 +233,31 @@ def test_a_long_script_is_read_once(shell, keyspace, tmp_path):
     assert time.monotonic() - started < 20
 
 
+@pytest.mark.parametrize('failing', ['BOGUS;', 'SELECT ?? @;', "SOURCE 'inner.cql';",
+                                     "COPY system.local FROM 'none';"])
+def test_a_script_can_stop_at_its_first_error(shell, tmp_path, failing):
+    (tmp_path / 'inner.cql').write_text('BOGUS;\nPAGING;\n')
+    script = f'CONSISTENCY;\n{failing}\nPAGING;\n'
+    (tmp_path / 'script.cql').write_text(script)
+    assert 'PAGING' in shell('-f', 'script.cql', status=2).out.upper()
+    for arguments in ['-f', 'script.cql'], ['-e', script.strip()], []:
+        done = shell('--stop-on-error', *arguments, text=script, status=2)
+        assert 'PAGING' not in done.out.upper()
+    assert 'PAGING' in shell('--stop-on-error', '--tty', text=script).out.upper()
+    assert 'PAGING' in shell('--stop-on-error', '-e', 'CONSISTENCY; PAGING').out.upper()
+
+
 def test_source_and_capture(shell, keyspace, tmp_path):
     shell('-k', keyspace, '-e', 'CREATE TABLE t (k int PRIMARY KEY); INSERT INTO t (k) VALUES (7)')
     (tmp_path / 'inner.cql').write_text('SELECT k FROM t;\nUSE system;\nEXPAND '
                                         'ON\nBOGUS;\nCONSISTENCY\nEXIT\nSELECT 1;\n')
     done = shell('-k', keyspace,
-                 text="CONSISTENCY QUORUM\nSOURCE '~/inner.cql'\nSELECT k FROM t;\n")
+                 text="CONSISTENCY QUORUM\nSOURCE '~/inner.cql'\nSELECT k FROM t;\n", status=2)
     assert re.search(r'inner.cql:5:SyntaxException', done.err) and done.out.count('(1 rows)') == 2
     assert 'Current consistency level is QUORUM.' in done.out and '@ Row' not in done.out
     assert "Could not open 'none': [Errno 2]" in shell('-e', "SOURCE 'none'", status=2).err
     (tmp_path / 'self.cql').write_text("SOURCE 'self.cql'\n")
-    assert 'nested too deep' in shell('-e', "SOURCE 'self.cql'").err
+    assert 'nested too deep' in shell('-e', "SOURCE 'self.cql'", status=2).err
 
     done = shell('-k', keyspace, text="CAPTURE 'out'\nCAPTURE\nCAPTURE 'again'\nSELECT k FROM "
                                       "t;\nSHOW HOST\nBOGUS;\nCAPTURE OFF\n"

@@ -10,7 +10,6 @@
 -- run: -C -e "SELECT key FROM system.local"
 -- run: -C -e "SELECT nothing FROM system.local"
 -- run: --no-color -e "SELECT key FROM system.local"
--- run: -e "SELECT 'open FROM system.local"
 -- run: -e ""
 -- run: -e "   "
 -- run: -e "EXIT"

@@ -3,3 +3,4 @@ USE gq_project_windows;
 SOURCE 'windows.cql'
 SELECT id, name FROM windows;
 DESCRIBE TABLE windows;
+SOURCE 'missing.cql'
