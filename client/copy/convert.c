@@ -20,25 +20,6 @@ struct bytes text_trim(struct bytes text)
     return ascii_trim(text, SPACES);
 }
 
-struct bytes text_unquote(struct bytes text, struct arena *scratch, bool *quoted)
-{
-    text = text_trim(text);
-    *quoted = text.n != 0 && text.p[0] == '\'' && text.p[text.n - 1] == '\'';
-    if (!*quoted)
-        return text;
-    text = text.n < 2 ? bytes_of(text.p, 0) : bytes_of(text.p + 1, text.n - 2);
-    if (memchr(text.p, '\'', text.n) == NULL)
-        return text;
-    uint8_t *copy = arena_alloc(scratch, text.n);
-    size_t n = 0;
-    for (size_t i = 0; i < text.n; i++) {
-        copy[n++] = text.p[i];
-        if (text.p[i] == '\'' && i + 1 < text.n && text.p[i + 1] == '\'')
-            i++;
-    }
-    return bytes_of(copy, n);
-}
-
 /* text with each occurrence of what replaced by by. */
 static struct bytes replaced(struct bytes text, struct bytes what, struct bytes by,
                              struct arena *scratch)
@@ -482,6 +463,18 @@ err_t convert_value(const struct conversion *c, const struct type *t, struct byt
     return fail_set(c->fail, ERR_INVALID, "values of this type cannot be read from text");
 }
 
+/* Returns the first character that looks like a space or like nothing, and is neither; or 0. */
+static uint32_t first_invisible(struct bytes text)
+{
+    uint32_t c;
+    for (size_t n; text.n && (n = utf8_read(text.p, text.n, &c)); text = bytes_skip(text, n))
+        if (c == 0xA0 || c == 0xAD || (c >= 0x2000 && c <= 0x200F) ||
+            (c >= 0x2028 && c <= 0x202F) || (c >= 0x205F && c <= 0x206F) || c == 0x3000 ||
+            c == 0xFEFF)
+            return c;
+    return 0;
+}
+
 err_t convert_cell(const struct convert *options, const struct type *t, struct bytes cell,
                    bool quoted, struct arena *scratch, struct buf *out, bool *null,
                    struct fail *fail)
@@ -511,6 +504,10 @@ err_t convert_cell(const struct convert *options, const struct type *t, struct b
     }
     if (fail == NULL)
         return err;
+    uint32_t invisible = first_invisible(cell);
+    if (invisible)
+        fail_set(fail, ERR_INVALID, "%.*s (it has the invisible character U+%04X)",
+                 BYTES_FMT(fail->message), invisible);
     return fail_set(fail, ERR_INVALID, "Failed to parse %.*s : %.*s", BYTES_FMT(cell),
                     BYTES_FMT(fail->message));
 }
@@ -548,10 +545,6 @@ err_t convert_row(const struct convert *c, const struct convert_column *columns,
             if (fail)
                 fail->name = columns[i].name;
             return err;
-        }
-        if (null && columns[i].null_is_zero) {
-            buf_be64(out, 0);
-            null = false;
         }
         store_be32(out->p + length_at,
                    null ? UINT32_C(0xFFFFFFFF) : (uint32_t)(out->n - length_at - 4));

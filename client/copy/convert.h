@@ -11,6 +11,7 @@ struct convert {
     struct bytes decimal_sep, thousands_sep; /* "." and "" */
     struct bytes bool_true, bool_false;      /* in any case; the usual words are known besides */
     bool text_escapes;             /* texts have \\, \n, \x1b … in them, as cqlsh writes them */
+    bool doubts_backslashes;       /* in single quotes, what may be an escape is refused */
     bool escaped_formulas;         /* see csv_is_formula() */
     struct bytes timestamp_format; /* as strptime takes it */
     /* Offset of a local time (seconds since 1970 as if it were UTC); NULL: UTC. For timestamps
@@ -22,7 +23,6 @@ struct convert_column {
     struct bytes name;
     const struct type *type;
     bool primary_key;
-    bool null_is_zero; /* counters: nothing is added */
 };
 
 /* Appends the serialised value of a cell to out. quoted: the cell is no null though it may look

@@ -24,8 +24,4 @@ err_t convert_timestamp(const struct conversion *c, struct bytes text, struct bu
 int time_take_month(struct bytes *text);
 bool time_take_weekday(struct bytes *text);
 
-/* Trimmed, and without its single quotes when it has them on both sides (*quoted); '' inside is '.
- * May be in scratch. */
-struct bytes text_unquote(struct bytes text, struct arena *scratch, bool *quoted);
-
 #endif

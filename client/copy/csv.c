@@ -66,7 +66,7 @@ void csv_reader_free(struct csv_reader *r)
  * on. */
 struct field {
     const uint8_t *start, *end;
-    bool copied, quoted;
+    bool copied, quoted, doubles_quotes;
     size_t scratch_at;
 };
 
@@ -151,7 +151,14 @@ static bool escaped(struct csv_reader *r, struct field *f, const uint8_t **at_p,
     size_t n;
     if (!protected_at(r, p, end, eof, &n))
         return false;
+    if (n && f->doubles_quotes) { /* a quote that can neither end the field nor be doubled stays */
+        if (p + n == end && !eof)
+            return false;
+        if (!at(&r->dialect.quote, p, end) || p + n == end || r->special[p[n]])
+            n = 0;
+    }
     if (n == 0) {
+        r->keeps_escape = true;
         field_add(r, f, *at_p, p);
     } else {
         r->lines += *p == '\n' || *p == '\r';
@@ -171,7 +178,7 @@ bool csv_read(struct csv_reader *r, struct bytes in, bool eof, size_t *used)
     r->fields_count = 0;
     r->scratch.n = 0;
     r->lines = 1;
-    r->unclosed = false;
+    r->unclosed = r->keeps_escape = false;
     if (in.n == 0)
         return false;
     if (*p == '\n' || *p == '\r') {
@@ -201,18 +208,21 @@ bool csv_read(struct csv_reader *r, struct bytes in, bool eof, size_t *used)
                 r->lines += *p == '\n';
                 field_add(r, &f, p, p + 1);
                 p++;
-            } else if (at(&d->quote, p + d->quote.n, end)) { /* doubled */
+            } else if (at(&d->quote, p + d->quote.n, end)) {
+                f.doubles_quotes = true;
                 field_add(r, &f, p, p + d->quote.n);
                 p += 2 * d->quote.n;
             } else if (end - p < 2 * d->quote.n && !eof) {
                 return false;
             } else {
-                quoted = false;
+                quoted = f.doubles_quotes = false;
                 p += d->quote.n;
             }
         } else if (at(&d->delimiter, p, end)) {
             field_end(r, &f);
             p += d->delimiter.n;
+            while (r->skips_spaces && p < end && *p == ' ')
+                p++;
             field_begin(&f, p);
             fresh = true;
         } else if (*p == '\n' || *p == '\r') {

@@ -2,7 +2,8 @@
  * fields quoted only where they must be, an escape character or doubled quotes, \r\n at the end of
  * lines. Read are that one and what spreadsheets write: lines may end in \n, \r\n or \r, doubled
  * quotes inside of quotes are one whatever the escape character is, and an escape character in
- * front of what needs none is a character like others (C:\temp). Streaming: the reader is given
+ * front of what needs none is a character like others (C:\temp). So is each one after a doubled
+ * quote in its field: who doubles quotes escapes nothing. Streaming: the reader is given
  * what is there and says when it needs more, so a file of any size takes one buffer. One thread. */
 #ifndef CLIENT_COPY_CSV_H
 #define CLIENT_COPY_CSV_H
@@ -26,12 +27,14 @@ err_t csv_char_of(struct bytes text, const char *what, struct csv_char *out,
 
 struct csv_reader {
     struct csv_dialect dialect;
+    bool skips_spaces; /* those after a delimiter */
     bool special[256]; /* first bytes that are not plain in any state */
     struct bytes *fields;
     bool *quoted; /* of each field: it stood in quotes */
     uint32_t fields_count, fields_cap;
     uint32_t lines;     /* ends of lines in the record, its own one too */
     bool unclosed;      /* the file, or what is there of it, ended inside of quotes */
+    bool keeps_escape;  /* an escape character in the record was taken for an ordinary one */
     struct buf scratch; /* fields that are not a slice of the input */
 };
 void csv_reader_init(struct csv_reader *r, const struct csv_dialect *dialect);

@@ -196,6 +196,8 @@ static bool take_time(struct bytes text, struct date *d)
     if (take(&text, "."))
         d->fraction.n = 1 + take_digits(&text).n;
     text = text_trim(text);
+    if (!take(&text, "\u202f")) /* the no-break spaces that Java and browsers write */
+        take(&text, "\u00a0");
     bool is_late = take(&text, "PM");
     if (is_late || take(&text, "AM"))
         d->hour = d->hour < 1 || d->hour > 12 ? -1 : d->hour % 12 + 12 * is_late;

@@ -218,7 +218,7 @@ static uint32_t paint_null(struct painter *p)
 static bool is_simple(struct bytes text)
 {
     for (size_t i = 0; i < text.n; i++)
-        if (text.p[i] <= ' ' || memchr("{[()]}:,'", text.p[i], 9) != NULL)
+        if (text.p[i] <= ' ' || memchr("{[()]}:,'\"", text.p[i], 10) != NULL)
             return false;
     return true;
 }

@@ -40,7 +40,13 @@ static const struct {
      * type by a name that is not used. */
     {"list<text>", "", "['']", "0000000100000000"},
     {"list<text>", "", "['a','']", "00000002000000016100000000"},
-    {"list<text>", "null", "['a', NULL]", "000000020000000161000000044e554c4c"},
+    /* It drops fields, and stores an empty value for a null. */
+    {"addr", "", "{nosuch: 1, zip: 5}", "!"},
+    {"tuple<int,text>", "", "(1, 'a', 3)", "!"},
+    {"map<text,int>", "null", "{'a': NULL}", "!"},
+    /* It cannot read JSON's empty list, or PostgreSQL's null. */
+    {"list<int>", "", "[ ]", "00000000"},
+    {"tuple<int,int>", "", "(, 2)", "ffffffff0000000400000002"},
     /* It cannot read what its own COPY TO writes of times in a map. */
     {"map<time,int>", "", "{13:30:54: 1}", "000000010000000800002c4024630c000000000400000001"},
     /* It takes whatever is not its word for true for false. */
@@ -106,7 +112,6 @@ static const char *const exact[] = {"invalid literal for int() with base 10",
                                     "can't interpret",
                                     "The length of given vector",
                                     "badly formed hexadecimal UUID",
-                                    "list index out of range",
                                     "non-hexadecimal number found in fromhex",
                                     "time data '10000"};
 
@@ -273,6 +278,89 @@ static void cells_are_read_as_people_write_them(void **state)
     assert_int_equal(wrong, 0);
 }
 
+static void values_are_read_as_other_programs_write_them(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *type, *options, *cell, *meant;
+    } cases[] = {
+        /* JSON */
+        {"list<text>", "", "[\"a, b\", \"it's\", \"\", \"null\"]", "['a, b', 'it''s', '', 'null']"},
+        {"list<text>", "escapes", "[\"\\\\n\\n\\ud83d\\ude00\"]", "['\\\\n\\n😀']"},
+        {"map<int,text>", "", "{\"2\": \"a:b\", \"1\": 5}", "{1: '5', 2: 'a:b'}"},
+        {"map<text,double>", "sep", "{\"a\": 1.5}", "{'a': '1,5'}"},
+        {"map<text,double>", "", "{\"a\": NaN}", "{'a': NaN}"},
+        {"map<list<int>,int>", "", "{\"[1, 2]\": 3}", "{[1, 2]: 3}"},
+        {"tuple<int,text>", "", "[null, \"x\"]", "(None, 'x')"},
+        {"list<addr>", "", "[{\"\\\"Street\\\"\": null, \"ZIP\": 1, \"tags\": [\"a\"]}]",
+         "[{zip: 1, tags: {'a'}}]"},
+        /* Python and NumPy */
+        {"set<text>", "", "{\"it's\\n\\xe9\", 'say \"b\"'}", "{'it''s\né', 'say \"b\"'}"},
+        {"set<text>", "", "set()", "{}"},
+        {"addr", "", "{'street': None, 'zip': nan}", "{}"},
+        {"list<text>", "", "['a b' \"it's\"\n 'c']", "['a b', 'it''s', 'c']"},
+        {"list<list<int>>", "", "[[1 2]\n [ 3  4]]", "[[1, 2], [3, 4]]"},
+        /* PostgreSQL */
+        {"list<text>", "", "{it's,\"a, \\\"b\\\\\",f(x),\"NULL\"}",
+         "['it''s', 'a, \"b\\', 'f(x)', 'NULL']"},
+        {"list<list<boolean>>", "", "{{t,f},{f,t}}", "[[true, false], [false, true]]"},
+        {"addr", "", "(\"Main \"\"St\"\"\",,\"{a,b}\")",
+         "{street: 'Main \"St\"', tags: {'a', 'b'}}"},
+        {"list<addr>", "", "{\"(\\\"a b\\\",1,)\"}", "[{street: 'a b', zip: 1}]"},
+        {"map<text,text>", "", "\"a=\"=>\"b, c\", \"d\"=>\"\"", "{'a=': 'b, c', 'd': ''}"},
+        /* People */
+        {"addr", "", "{Street: null, ZIP: 1}", "{zip: 1}"},
+    };
+    struct arena a;
+    arena_init(&a, 0);
+    unsigned wrong = 0;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const char *meant = convert(cases[i].type, cases[i].options, cases[i].meant, &a);
+        assert_int_not_equal(meant[0], '!');
+        wrong += is_wrong(cases[i].type, cases[i].options, cases[i].cell, meant);
+    }
+    assert_int_equal(wrong, 0);
+    arena_free(&a);
+}
+
+static void what_cannot_be_stored_as_meant_is_refused(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *type, *cell, *cause;
+    } cases[] = {
+        {"addr", "{stret: 'Main'}", "has no field 'stret'"},
+        {"addr", "{\"stret\": \"Main\"}", "has no field 'stret'"},
+        {"addr", "{zip: 1, Zip: 2}", "twice"},
+        {"addr", "(Main,1)", "2 fields"},
+        {"addr", "(None,1,)", "a text for PostgreSQL"},
+        {"list<text>", "[\"a\", null]", "null"},
+        {"list<text>", "{a,NULL}", "null"},
+        {"map<text,text>", "{'a': None}", "null"},
+        {"list<text>", "{\"a\": \"b\"}", "JSON object"},
+        {"list<text>", "[[\"a\"]]", "JSON array"},
+        {"list<text>", "{{a},{b}}", "needs quotes"},
+        {"list<text>", "[b'a']", "needs quotes"},
+        {"list<text>", "[np.str_('a')]", "needs quotes"},
+        {"list<text>", "{a(b,c)}", "needs quotes"},
+        {"list<text>", "['a', 'b', ...]", "shortened"},
+        {"list<text>", "['a', 'b]", "not closed"},
+        {"list<text>", "{'a': 1}", "closing quote"},
+        {"list<text>", "[\"\\q\"]", "escape"},
+        {"list<text>", "[a], [b]", "brackets"},
+        {"list<timestamp>", "[1704164645]", "seconds"},
+        {"int", "1\u202f", "U+202F"},
+    };
+    struct arena a;
+    arena_init(&a, 0);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const char *got = convert(cases[i].type, "", cases[i].cell, &a);
+        if (got[0] != '!' || strstr(strstr(got, " : "), cases[i].cause) == NULL)
+            fail_msg("%s: %s", cases[i].cell, got);
+    }
+    arena_free(&a);
+}
+
 static void quotes_tell_texts_from_nulls(void **state)
 {
     (void)state;
@@ -330,16 +418,16 @@ static void rows_are_checked_and_bound(void **state)
     struct convert c = options_of("");
     struct fail fail = {.arena = &a};
     struct convert_column columns[] = {
-        {bytes_str("k"), type_native(TYPE_INT), true, false},
-        {bytes_str("v"), type_native(TYPE_TEXT), false, false},
-        {bytes_str("n"), type_native(TYPE_COUNTER), false, true},
+        {bytes_str("k"), type_native(TYPE_INT), true},
+        {bytes_str("v"), type_native(TYPE_TEXT), false},
+        {bytes_str("n"), type_native(TYPE_COUNTER), false},
     };
     struct bytes row[] = {bytes_str("1"), bytes_str(""), bytes_str("")};
     bool quoted[3] = {false};
     struct buf out = buf_in(&a);
     assert_int_equal(convert_row(&c, columns, 3, row, quoted, 3, &a, &out, &fail), OK);
-    static const uint8_t expected[] = {0, 0, 0, 4, 0, 0, 0, 1, 255, 255, 255, 255,
-                                       0, 0, 0, 8, 0, 0, 0, 0, 0,   0,   0,   0};
+    static const uint8_t expected[] = {0,   0,   0,   4,   0,   0,   0,   1,
+                                       255, 255, 255, 255, 255, 255, 255, 255};
     assert_int_equal(out.n, sizeof expected);
     assert_memory_equal(out.p, expected, sizeof expected);
     assert_int_equal(convert_row(&c, columns, 3, row, quoted, 2, &a, &out, &fail), ERR_INVALID);
@@ -373,6 +461,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(cells_are_read_as_cqlsh_reads_them),
         cmocka_unit_test(cells_are_read_as_people_write_them),
+        cmocka_unit_test(values_are_read_as_other_programs_write_them),
+        cmocka_unit_test(what_cannot_be_stored_as_meant_is_refused),
         cmocka_unit_test(quotes_tell_texts_from_nulls),
         cmocka_unit_test(times_without_zone_are_local),
         cmocka_unit_test(rows_are_checked_and_bound),
