@@ -135,3 +135,45 @@ size_t encoding_valid_utf8(struct bytes text)
     }
     return i;
 }
+
+/* Each beginning has a byte that no text has there, or is too long to be chance. */
+static const struct {
+    const char *what, *beginning, *suffix;
+} other_formats[] = {
+    {"compressed with gzip", "\x1f\x8b", ".gz"},
+    {"compressed with zstd", "\x28\xb5\x2f\xfd", ".zst"},
+    {"compressed with xz", "\3757zXZ", ".xz"},
+    {"compressed with bzip2", "BZh91AY&SY", ".bz2"},
+    {"compressed with lz4", "\x04\x22\x4d\x18", ".lz4"},
+    {"a ZIP archive or a spreadsheet", "PK\3\4", ".zip"},
+    {"a spreadsheet", "\xd0\xcf\x11\xe0", ".xls"},
+    {"a spreadsheet", NULL, ".xlsx"},
+    {"a spreadsheet", NULL, ".ods"},
+    {"in Parquet format", "PAR1\x15", ".parquet"},
+    {"in Avro format", "Obj\1", ".avro"},
+    {"in ORC format", NULL, ".orc"},
+    {"in Arrow format", NULL, ".arrow"},
+    {"in Arrow format", NULL, ".feather"},
+    {"in JSON format", NULL, ".json"},
+    {"in JSON format", NULL, ".jsonl"},
+    {"in JSON format", NULL, ".ndjson"},
+};
+
+const char *encoding_other_format(struct bytes start)
+{
+    for (size_t i = 0; i < sizeof other_formats / sizeof *other_formats; i++)
+        if (other_formats[i].beginning &&
+            bytes_starts_with(start, bytes_str(other_formats[i].beginning)))
+            return other_formats[i].what;
+    return NULL;
+}
+
+const char *encoding_other_format_of_name(struct bytes name)
+{
+    for (size_t i = 0; i < sizeof other_formats / sizeof *other_formats; i++) {
+        struct bytes suffix = bytes_str(other_formats[i].suffix);
+        if (name.n > suffix.n && bytes_equal_nocase(bytes_skip(name, name.n - suffix.n), suffix))
+            return other_formats[i].what;
+    }
+    return NULL;
+}

@@ -25,6 +25,10 @@ enum encoding encoding_by_mark(struct bytes start, size_t *mark_bytes);
 /* Appends text to out as UTF-8, but for a character at its end that is not whole. Returns how many
  * of text's bytes were taken. What is no character becomes U+FFFD, and *bad true. Not for UTF-8. */
 size_t encoding_decode(enum encoding e, struct bytes text, struct buf *out, bool *bad);
+/* These return what a file is if it is not CSV, such as "a spreadsheet", or else NULL. They judge
+ * by its first bytes, and by the end of its name. */
+const char *encoding_other_format(struct bytes start);
+const char *encoding_other_format_of_name(struct bytes name);
 /* How many bytes at the start of text are valid UTF-8. */
 size_t encoding_valid_utf8(struct bytes text);
 

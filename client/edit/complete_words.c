@@ -490,7 +490,7 @@ static void offer_property_value(struct request *r, const struct bound *b)
         {"compaction", NULL, NULL, "{'class': '"},
         {"compression", NULL, NULL, "{'class': '"},
         {"caching", NULL, NULL, "{'keys': '"},
-        {"cdc", "true false", NULL, NULL},
+        {"cdc", NULL, NULL, "{'enabled': "},
         {"allow_auto_snapshot", "true false", NULL, NULL},
         {"incremental_backups", "true false", NULL, NULL},
         {"read_repair", NULL, "BLOCKING NONE", NULL},
@@ -701,7 +701,7 @@ static void offer_copy_option(struct request *r, const struct bound *b)
         "TEXTESCAPES THOUSANDSSEP ";
     static const char from[] =
         "CHUNKSIZE ERRFILE INGESTRATE MAXBATCHSIZE MAXINSERTERRORS MAXPARSEERRORS MAXROWS "
-        "MINBATCHSIZE PREPAREDSTATEMENTS SKIPCOLS SKIPROWS TTL";
+        "MINBATCHSIZE PREPAREDSTATEMENTS SKIPCOLS SKIPROWS SKIPSPACES TTL";
     static const char to[] =
         "BEGINTOKEN DOUBLEPRECISION ENDTOKEN FLOATPRECISION MAXOUTPUTSIZE MAXREQUESTS "
         "PAGESIZE PAGETIMEOUT";
@@ -726,7 +726,8 @@ static void offer_copy_value(struct request *r, const struct bound *b)
 {
     struct bytes option = b && b->slot == SLOT_copy_option ? token_value(r, b->token) : BYTES_NULL;
     if (bytes_equal_str(option, "header") || bytes_equal_str(option, "preparedstatements") ||
-        bytes_equal_str(option, "textescapes") || bytes_equal_str(option, "escapeformulas"))
+        bytes_equal_str(option, "textescapes") || bytes_equal_str(option, "escapeformulas") ||
+        bytes_equal_str(option, "skipspaces"))
         offer_list(r, "false true", false);
     else if (bytes_equal_str(option, "errfile") || bytes_equal_str(option, "configfile") ||
              bytes_equal_str(option, "ratefile"))

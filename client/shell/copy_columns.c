@@ -1,8 +1,8 @@
 /* COPY FROM: which cell of a record goes to which column. A list of columns in the statement
- * decides; without one the header does. The order is the table's only where the header names no
- * column at another place, and who has written it is told. Each file has a header of its own, which
- * may stand below titles: those after the first may have their cells in another order, but not
- * other columns, as the statement that inserts them is one. */
+ * decides; without one the header does, and without that the table's order. A file whose header
+ * says something else is refused. Each file has a header of its own, which may stand below titles:
+ * those after the first may have their cells in another order, but not other columns, as the
+ * statement that inserts them is one. */
 #include "client/copy/header.h"
 #include "client/shell/copy_from_priv.h"
 
@@ -71,6 +71,7 @@ static struct header match_header(struct import *im)
     for (uint32_t i = 0; i < h.count; i++)
         h.skip[i] |= h.column[i] != HEADER_NONE &&
                      is_skipped(j->options.text[COPY_SKIPCOLS], names[h.column[i]]);
+    h.skip[0] |= h.count > 1 && h.cells[0].n == 0; /* the row numbers of pandas and R */
     for (uint32_t i = 0; i < h.count; i++)
         h.known += h.column[i] != HEADER_NONE;
     h.wrong = header_wrong(h.column, h.skip, h.count);
@@ -178,8 +179,8 @@ static bool read_header(struct import *im, struct bytes *raw, struct header *out
     return true;
 }
 
-/* The list of columns was taken: is that what the header says? */
-static void compare_with_list(struct import *im, const struct header *h)
+/* False, and says so, if the header has a column of the statement's list at another place. */
+static bool agrees_with_list(struct import *im, const struct header *h)
 {
     struct copy_job *j = im->j;
     for (uint32_t i = 0; i < h->count && i < j->names_count; i++) {
@@ -188,59 +189,48 @@ static void compare_with_list(struct import *im, const struct header *h)
         struct bytes name = j->columns[h->column[i]].name;
         for (uint32_t k = 0; k < j->names_count; k++)
             if (k != i && bytes_equal(j->names[k], name)) {
-                copy_warn(j,
-                          "%s has '%.*s' where the column list has '%.*s'; fields were read in the "
-                          "order of the list: %s\n",
-                          copy_source_name(&im->source), BYTES_FMT(name), BYTES_FMT(j->names[i]),
-                          arena_cstr(&j->arena, joined(j, j->names, j->names_count)));
-                return;
+                copy_fail(j,
+                          "%s was skipped: its header has '%.*s' where the column list has '%.*s'; "
+                          "remove the list, or ignore the header WITH HEADER = false AND SKIPROWS "
+                          "= 1\n",
+                          copy_source_name(&im->source), BYTES_FMT(name), BYTES_FMT(j->names[i]));
+                return false;
             }
     }
+    return true;
 }
 
-/* Whether each column that the header names stands where the table has it. */
-static bool is_in_order(const struct import *im, const struct header *h)
-{
-    for (uint32_t i = 0; i < h->count; i++)
-        if (h->column[i] != HEADER_NONE && h->column[i] != i)
-            return false;
-    return h->count <= im->j->columns_count || h->known == 0;
-}
-
-static void warn_of_header(struct import *im, const struct header *h)
+/* False, and says so, unless each name of the header is skipped or is a column of its own. */
+static bool has_only_columns(struct import *im, const struct header *h, struct bytes raw)
 {
     struct copy_job *j = im->j;
-    copy_warn(j,
-              "the header of %s has '%.*s', which is not a column; fields were read in the table's "
-              "column order: %s\n",
-              copy_source_name(&im->source), BYTES_FMT(h->cells[h->wrong]),
-              arena_cstr(&j->arena, joined(j, j->names, j->names_count)));
-}
-
-/* Of a header that cannot be in the table's order what is no column is left out. False: it names a
- * column twice, which was said. */
-static bool leave_out_unknown(struct import *im, struct header *h)
-{
-    struct copy_job *j = im->j;
-    struct buf names = buf_in(&j->arena);
-    if (h->wrong == h->count || is_in_order(im, h))
+    const char *file = copy_source_name(&im->source);
+    struct buf unknown = buf_in(&j->arena);
+    if (h->wrong == h->count)
         return true;
+    char other = h->count == 1 ? header_delimiter(&im->source.csv.dialect, raw, 0) : 0;
     for (uint32_t i = 0; i < h->count; i++)
-        if (h->column[i] == HEADER_NONE && !h->skip[i]) {
-            buf_printf(&names, "%s'%.*s'", names.n ? ", " : "", BYTES_FMT(h->cells[i]));
-            h->skip[i] = true;
-        }
-    h->wrong = header_wrong(h->column, h->skip, h->count);
-    if (h->wrong < h->count) {
+        if (h->column[i] == HEADER_NONE && !h->skip[i])
+            buf_printf(&unknown, "%s'%.*s'", unknown.n ? ", " : "", BYTES_FMT(h->cells[i]));
+    struct bytes *columns = arena_array(&j->arena, struct bytes, j->columns_count);
+    for (uint32_t i = 0; i < j->columns_count; i++)
+        columns[i] = j->columns[i].name;
+    if (other && j->names_count > 1)
+        copy_fail(j, "%s uses %s as its delimiter: specify WITH DELIMITER = %s\n", file,
+                  delimiter_name(other), delimiter_name(other));
+    else if (unknown.n)
+        copy_fail(j,
+                  "%s was skipped: its header has %.*s, and the table's columns are %s; correct "
+                  "the header, leave fields out WITH SKIPCOLS = 'name, name', or add a column list "
+                  "after the table name to assign the fields by position\n",
+                  file, BYTES_FMT(buf_bytes(&unknown)),
+                  arena_cstr(&j->arena, joined(j, columns, j->columns_count)));
+    else
         copy_fail(j,
                   "%s was skipped: its header has '%.*s' twice; add a column list after the table "
                   "name to assign the fields\n",
-                  copy_source_name(&im->source), BYTES_FMT(h->cells[h->wrong]));
-        return false;
-    }
-    copy_warn(j, "%.*s of %s is not a column and was skipped\n", BYTES_FMT(buf_bytes(&names)),
-              copy_source_name(&im->source));
-    return true;
+                  file, BYTES_FMT(h->cells[h->wrong]));
+    return false;
 }
 
 bool columns_of_header(struct import *im, struct bytes raw)
@@ -252,30 +242,15 @@ bool columns_of_header(struct import *im, struct bytes raw)
     im->header = h.cells;
     im->header_count = h.count;
     im->header_names = h.wrong == h.count;
-    if (j->statement.columns_count) {
-        compare_with_list(im, &h);
-        return true;
-    }
-    if (!leave_out_unknown(im, &h))
+    if (j->statement.columns_count)
+        return agrees_with_list(im, &h);
+    if (!has_only_columns(im, &h, raw))
         return false;
-    if (h.wrong == h.count) {
-        for (uint32_t i = 0; i < h.count; i++)
-            if (h.column[i] != HEADER_NONE)
-                h.cells[i] = j->columns[h.column[i]].name;
-        j->names = h.cells;
-        j->names_count = h.count;
-        im->by_header = true;
-        return true;
-    }
-    char other = 0;
-    if (h.count == 1 && j->names_count > 1)
-        other = header_delimiter(&im->source.csv.dialect, raw, 0);
-    if (other) {
-        copy_fail(j, "%s uses %s as its delimiter: specify WITH DELIMITER = %s\n",
-                  copy_source_name(&im->source), delimiter_name(other), delimiter_name(other));
-        return false;
-    }
-    warn_of_header(im, &h);
+    for (uint32_t i = 0; i < h.count; i++)
+        if (h.column[i] != HEADER_NONE)
+            h.cells[i] = j->columns[h.column[i]].name;
+    j->names = h.cells;
+    j->names_count = h.count;
     return true;
 }
 
@@ -304,59 +279,55 @@ static const char *cells_by_header(struct import *im, const struct header *h, st
     return used == h->count ? NULL : "has a column that the first file does not have";
 }
 
-/* COPY TO with MAXOUTPUTSIZE writes a header into the first of its files only. */
+/* COPY TO with MAXOUTPUTSIZE writes a header into the first of its files only. It gives the others
+ * names that end in a dot and a number. */
 static bool is_row(const struct import *im, const struct header *h)
 {
-    return im->header_names && 2 * h->known < h->count;
+    const char *dot = im->source.path ? strrchr(im->source.path, '.') : NULL;
+    bool is_numbered = dot && dot[1] && dot[1 + strspn(dot + 1, "0123456789")] == 0;
+    return im->header_names && 2 * h->known < h->count &&
+           (is_numbered || im->j->statement.columns_count);
+}
+
+/* False: it was said why a later file cannot be copied. */
+static bool take_later_header(struct import *im, const struct header *h, struct bytes raw)
+{
+    if (im->j->statement.columns_count)
+        return agrees_with_list(im, h);
+    if (!has_only_columns(im, h, raw))
+        return false;
+    const char *why = cells_by_header(im, h, &im->cells_at);
+    if (why)
+        copy_fail(im->j, "%s was skipped: its header %s\n", copy_source_name(&im->source), why);
+    im->rewrite = why == NULL;
+    return why == NULL;
 }
 
 bool columns_next_header(struct import *im, struct bytes *raw)
 {
-    struct copy_job *j = im->j;
     struct header h;
-    if (!read_header(im, raw, &h)) {
-        copy_source_skip_file(&im->source);
-        return true;
-    }
+    bool has_header = read_header(im, raw, &h);
     im->cells_at = im->first_cells;
     im->rewrite = false;
-    if (is_row(im, &h))
+    if (has_header && is_row(im, &h))
         return false;
-    if (j->statement.columns_count) {
-        compare_with_list(im, &h);
-        return true;
-    }
-    if (!leave_out_unknown(im, &h)) {
+    if (!has_header || !take_later_header(im, &h, *raw))
         copy_source_skip_file(&im->source);
-        return true;
-    }
-    const char *why = "has a name that is not a column, unlike the header of the first file";
-    if (h.wrong == h.count)
-        why = cells_by_header(im, &h, &im->cells_at);
-    else if (!im->by_header) {
-        warn_of_header(im, &h);
-        return true;
-    }
-    if (why == NULL) {
-        im->rewrite = true;
-        return true;
-    }
-    copy_fail(j, "%s was skipped: its header %s\n", copy_source_name(&im->source), why);
-    copy_source_skip_file(&im->source);
     return true;
 }
 
-/* --- hints ------------------------------------------------------------------------------------ */
+/* --- files that leave doubt ------------------------------------------------------------------- */
 
-void columns_check_first(struct import *im)
+bool columns_check_first(struct import *im)
 {
-    struct copy_job *j = im->j;
     struct header h = match_header(im);
-    if (h.wrong == h.count && !h.skip[0])
-        copy_warn(j,
-                  "the first line of %s looks like a header, but was read as a row; specify WITH "
-                  "HEADER = true to skip it\n",
-                  copy_source_name(&im->source));
+    if (h.wrong < h.count || h.known == 0)
+        return true;
+    copy_fail(im->j,
+              "%s was skipped: its first line looks like a header; specify WITH HEADER = true, or "
+              "HEADER = false if it is a row\n",
+              copy_source_name(&im->source));
+    return false;
 }
 
 /* A quote must follow its delimiter directly, so quoted fields do not count. */
@@ -368,28 +339,46 @@ static bool has_spaces_after_delimiters(const struct csv_reader *csv)
     return csv->fields_count > 1;
 }
 
-void columns_check_spaces(struct import *im, const struct bytes *cells, const bool *quoted)
+/* Returns the first column whose text would begin with the space after a delimiter, or NULL. */
+static const struct convert_column *column_with_space(const struct import *im)
 {
-    if (!has_spaces_after_delimiters(&im->source.csv)) {
-        im->spaces_file = im->source.files;
-        return;
-    }
-    for (uint32_t i = 0; i < im->columns_count; i++) {
+    const struct csv_reader *csv = &im->source.csv;
+    for (uint32_t i = 0; i < im->columns_count && csv->fields_count >= im->cells_at.count; i++) {
         const struct convert_column *c = &im->columns[i];
-        bool is_text = c->type->id == TYPE_TEXT || c->type->id == TYPE_ASCII;
-        if (!is_text || (quoted && quoted[i]) || cells[i].n == 0 || cells[i].p[0] != ' ' ||
-            cells[i].p == im->source.csv.fields[0].p)
-            continue;
-        copy_warn(im->j,
-                  "line %llu of %s has a space after each delimiter, which is stored as part of "
-                  "the text in column %.*s; if that is not intended, remove the spaces from the "
-                  "file and import it again\n",
-                  (unsigned long long)im->source.line, copy_source_name(&im->source),
-                  BYTES_FMT(c->name));
-        im->spaces_file = im->source.files;
-        return;
+        uint32_t at = im->cells_at.of[i];
+        if ((c->type->id == TYPE_TEXT || c->type->id == TYPE_ASCII) && at > 0 && !csv->quoted[at] &&
+            csv->fields[at].n)
+            return c;
     }
+    return NULL;
 }
+
+bool columns_check_spaces(struct import *im, struct bytes *raw)
+{
+    struct copy_source *s = &im->source;
+    if (im->spaces_file == s->files || im->j->options.given[COPY_SKIPSPACES])
+        return true;
+    bool has_spaces = has_spaces_after_delimiters(&s->csv);
+    const struct convert_column *c = has_spaces ? column_with_space(im) : NULL;
+    if (c) {
+        struct copy_mark here = copy_source_mark(s, *raw);
+        while (has_spaces && copy_source_peek(s, here, raw))
+            has_spaces = has_spaces_after_delimiters(&s->csv);
+        copy_source_return(s, here, raw);
+    }
+    if (!has_spaces)
+        im->spaces_file = s->files;
+    if (!has_spaces || c == NULL)
+        return true;
+    copy_fail(im->j,
+              "%s was skipped from line %llu on: it has a space after each delimiter; specify WITH "
+              "SKIPSPACES = true to ignore them, or SKIPSPACES = false to store them as part of "
+              "the text in column %.*s\n",
+              copy_source_name(s), (unsigned long long)s->line, BYTES_FMT(c->name));
+    return false;
+}
+
+/* --- hints ------------------------------------------------------------------------------------ */
 
 /* Is there an escape character in front of what ends a cell or its quotes? */
 static bool has_escape(const struct csv_dialect *d, struct bytes raw)
@@ -473,8 +462,8 @@ bool columns_choose(struct import *im, struct buf *names)
             if (cells->skip[i] || (j->counter ? keys != copy_is_key(c) : keys))
                 continue;
             cells->of[im->columns_count] = i;
-            im->columns[im->columns_count++] = (struct convert_column){
-                c->name, NULL, copy_is_key(c), j->counter && !copy_is_key(c)};
+            im->columns[im->columns_count++] =
+                (struct convert_column){c->name, NULL, copy_is_key(c)};
         }
     cells->reordered = j->counter || im->columns_count != cells->count;
     im->cells_at = *cells;

@@ -53,6 +53,48 @@ static void put_ttl(const struct import *im, struct buf *out)
         buf_printf(out, " USING TTL %lld", (long long)im->j->options.number[COPY_TTL]);
 }
 
+static bool is_null(struct import *im, uint32_t column, const struct bytes *cells,
+                    const bool *quoted)
+{
+    struct buf ignored = buf_in(&im->scratch);
+    bool null;
+    return convert_cell(&im->convert, im->columns[column].type, cells[column], quoted[column],
+                        &im->scratch, &ignored, &null, NULL) == OK &&
+           null;
+}
+
+/* The UPDATE of those counters of a row that are not null. Appends nothing if all are. */
+static void put_counter_update(struct import *im, const struct bytes *cells, const bool *quoted,
+                               struct buf *out)
+{
+    size_t start = out->n;
+    const char *before_counter = " SET ", *before_key = " WHERE ";
+    bool has_counter = false;
+    if (im->prepared)
+        buf_be32(out, ROW_IS_TEXT);
+    buf_put_str(out, "UPDATE ");
+    copy_put_table(im->j, out);
+    for (uint32_t i = 0; i < im->columns_count; i++) {
+        const struct convert_column *c = &im->columns[i];
+        if (!c->primary_key && is_null(im, i, cells, quoted))
+            continue;
+        buf_put_str(out, c->primary_key ? before_key : before_counter);
+        copy_put_name(c->name, out);
+        buf_put_str(out, " = ");
+        if (c->primary_key) {
+            before_key = " AND ";
+        } else {
+            before_counter = ", ";
+            has_counter = true;
+            copy_put_name(c->name, out);
+            buf_put_str(out, " + ");
+        }
+        put_term(im, c, cells[i], quoted[i], out);
+    }
+    if (!has_counter)
+        out->n = start;
+}
+
 /* The whole statement of a row, for PREPAREDSTATEMENTS=false: the server reads the values. */
 static err_t row_text(struct import *im, const struct bytes *cells, const bool *quoted,
                       uint32_t count, struct buf *out, struct fail *fail)
@@ -60,41 +102,43 @@ static err_t row_text(struct import *im, const struct bytes *cells, const bool *
     if (count != im->columns_count)
         return fail_set(fail, ERR_INVALID, "Invalid row length %u should be %u", count,
                         im->columns_count);
-    const char *where = "";
-    bool counter = im->j->counter;
-    buf_put_bytes(out, im->query);
-    for (int keys = 0; keys < (counter ? 2 : 1); keys++) {
-        bool first = true;
-        for (uint32_t i = 0; i < count; i++) {
-            const struct convert_column *c = &im->columns[i];
-            bool null = !quoted[i] && bytes_equal(cells[i], im->convert.null_text);
-            if (c->primary_key && null)
-                return fail_set(fail, ERR_INVALID,
-                                "Cannot insert null value for primary key column '%.*s'.",
-                                BYTES_FMT(c->name));
-            if (counter && c->primary_key != (keys == 1))
-                continue;
-            buf_put_str(out, first ? where : keys ? " AND " : ", ");
-            first = false;
-            if (counter) {
-                copy_put_name(c->name, out);
-                buf_put_str(out, " = ");
-            }
-            if (counter && !keys) {
-                copy_put_name(c->name, out);
-                buf_put_str(out, " + ");
-            }
-            if (null && counter)
-                buf_put_str(out, "0");
-            else
-                put_term(im, c, cells[i], quoted[i], out);
-        }
-        where = " WHERE ";
+    for (uint32_t i = 0; i < count; i++)
+        if (im->columns[i].primary_key && !quoted[i] &&
+            bytes_equal(cells[i], im->convert.null_text))
+            return fail_set(fail, ERR_INVALID,
+                            "Cannot insert null value for primary key column '%.*s'.",
+                            BYTES_FMT(im->columns[i].name));
+    if (im->j->counter) {
+        put_counter_update(im, cells, quoted, out);
+        return OK;
     }
-    if (!counter)
-        buf_put_str(out, ")");
-    if (!counter)
-        put_ttl(im, out);
+    buf_put_bytes(out, im->query);
+    for (uint32_t i = 0; i < count; i++) {
+        buf_put_str(out, i ? ", " : "");
+        put_term(im, &im->columns[i], cells[i], quoted[i], out);
+    }
+    buf_put_str(out, ")");
+    put_ttl(im, out);
+    return OK;
+}
+
+/* Appends the values of a row for the prepared statement. That would make a null counter 0, so a
+ * row with one gets a statement of its own. */
+static err_t row_values(struct import *im, const struct bytes *cells, const bool *quoted,
+                        uint32_t count, struct buf *out, struct fail *fail)
+{
+    size_t start = out->n;
+    TRY(convert_row(&im->convert, im->columns, im->columns_count, cells, quoted, count,
+                    &im->scratch, out, fail));
+    if (!im->j->counter)
+        return OK;
+    flight_row_values(im, bytes_skip(buf_bytes(out), start), im->values);
+    for (uint32_t i = 0; i < count; i++)
+        if (bytes_is_null(im->values[i])) {
+            out->n = start;
+            put_counter_update(im, cells, quoted, out);
+            break;
+        }
     return OK;
 }
 
@@ -262,10 +306,18 @@ static void take_record(struct import *im, struct bytes raw)
     arena_reset(&im->scratch);
     bool is_custom = customs_note(im, &raw);
     uint32_t n = pick_cells(im, &cells, &quoted);
-    err_t err = is_custom && n == im->columns_count ? customs_read(im, &cells, &fail) : OK;
+    const struct csv_reader *csv = &im->source.csv;
+    err_t err = OK;
+    /* COPY TO escapes every backslash, unless ESCAPE is another character. */
+    im->convert.doubts_backslashes =
+        !im->j->options.given[COPY_TEXTESCAPES] &&
+        (csv->keeps_escape || csv->dialect.escape.n == 0 || csv->dialect.escape.p[0] != '\\');
+    if (csv->unclosed)
+        err = fail_set(&fail, ERR_INVALID, "The file ends inside a quoted field");
+    else if (is_custom && n == im->columns_count)
+        err = customs_read(im, &cells, &fail);
     if (err == OK) {
-        err = im->prepared ? convert_row(&im->convert, im->columns, im->columns_count, cells,
-                                         quoted, n, &im->scratch, &c->values, &fail)
+        err = im->prepared ? row_values(im, cells, quoted, n, &c->values, &fail)
                            : row_text(im, cells, quoted, n, &c->values, &fail);
         if (err != OK)
             c->values.n = start;
@@ -283,8 +335,11 @@ static void take_record(struct import *im, struct bytes raw)
         im->taken++;
         return;
     }
-    if (im->spaces_file != im->source.files && n == im->columns_count)
-        columns_check_spaces(im, cells, quoted);
+    if (c->values.n == start) { /* all its counters are null */
+        copy_meter_add(&im->j->meter, 1);
+        im->taken++;
+        return;
+    }
     buf_put_bytes(&c->raw, raw);
     /* A last line without its end would run into the next one. */
     if (raw.n == 0 || (raw.p[raw.n - 1] != '\n' && raw.p[raw.n - 1] != '\r'))
@@ -340,10 +395,15 @@ static void read_chunk(struct import *im)
         }
         if (r == COPY_READ_HEADER && columns_next_header(im, &raw))
             continue;
-        if (im->source.first && !j->options.number[COPY_HEADER])
-            columns_check_first(im);
+        bool is_skipped = im->read + im->titles < skip;
+        bool may_be_header = im->source.first && !j->options.given[COPY_HEADER];
+        if (!is_skipped &&
+            ((may_be_header && !columns_check_first(im)) || !columns_check_spaces(im, &raw))) {
+            copy_source_skip_file(&im->source);
+            continue;
+        }
         im->read++;
-        if (im->read + im->titles <= skip) {
+        if (is_skipped) {
             im->skipped++;
             im->taken++;
         } else {

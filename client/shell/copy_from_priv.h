@@ -75,7 +75,6 @@ struct import {
     struct convert_column *columns; /* those that are imported */
     uint32_t columns_count;
     struct cells first_cells, cells_at; /* of the first file; of the one at hand */
-    bool by_header;                     /* the first file's header has decided */
     bool rewrite;         /* records of the file at hand are not in the form of the first one's */
     struct bytes *header; /* the first file's, for ERRFILE */
     uint32_t header_count;
@@ -134,11 +133,12 @@ bool columns_next_header(struct import *im, struct bytes *raw);
 /* The columns to import; of counters the keys come last, as in their UPDATE. names: what is said of
  * them. False: it was said why not. */
 bool columns_choose(struct import *im, struct buf *names);
-/* Without HEADER: warns when a file's first record names columns. */
-void columns_check_first(struct import *im);
-/* Takes the cells of an imported row. Warns once for each file if all its rows so far have a space
- * after every delimiter, and such a space becomes part of a text. */
-void columns_check_spaces(struct import *im, const struct bytes *cells, const bool *quoted);
+/* These judge the record that was read last, and return false, with a message, if the rest of its
+ * file must be skipped. The first refuses a first record that names columns. The second refuses a
+ * file whose records all have a space after every delimiter, if such a space would become part of a
+ * text; *raw is the record anew afterwards. */
+bool columns_check_first(struct import *im);
+bool columns_check_spaces(struct import *im, struct bytes *raw);
 /* A record that has not as many cells as it should: says what may be the cause, once. */
 void columns_hint(struct import *im, struct bytes raw);
 

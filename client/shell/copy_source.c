@@ -23,6 +23,7 @@ void copy_source_open(struct copy_source *s, struct copy_job *j)
 {
     *s = (struct copy_source){.job = j, .fd = -1, .patterns = j->statement.file};
     csv_reader_init(&s->csv, &j->options.dialect);
+    s->csv.skips_spaces = j->options.number[COPY_SKIPSPACES] != 0;
     if (j->statement.file.p == NULL) {
         s->open = s->at_start = true;
         s->files = 1;
@@ -224,6 +225,12 @@ static bool start(struct copy_source *s, struct buf *why)
             return false;
     } while (s->in.n < 4 && s->fd >= 0 && !s->end_of_file);
     s->started = true;
+    const char *other = encoding_other_format(buf_bytes(&s->in));
+    if (other) {
+        buf_printf(why, "%s is %s, and COPY reads only CSV: unpack or convert it first",
+                   copy_source_name(s), other);
+        return false;
+    }
     s->encoding = encoding_by_mark(buf_bytes(&s->in), &mark);
     if (mark == 0)
         s->encoding = s->job->options.encoding;
@@ -386,10 +393,6 @@ enum copy_read copy_source_next(struct copy_source *s, struct bytes *raw, struct
             if (is_blank(s))
                 continue;
             s->first = s->at_start;
-            if (s->csv.unclosed)
-                copy_warn(s->job,
-                          "%s ends inside a quoted field that starts in line %llu or later\n",
-                          copy_source_name(s), (unsigned long long)s->line);
             if (!s->at_start)
                 return r;
             if (!first_record(s, *raw))

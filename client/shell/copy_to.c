@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <time.h>
 #include <unistd.h>
 
 enum {
@@ -426,33 +427,46 @@ static bool has_directive(struct bytes format, const char *letters)
     return false;
 }
 
-/* Timestamps in a form that says less than there is: in UTC without saying so, or without
- * milliseconds because the screen shows none. */
-static void warn_of_times(struct export *ex)
+static bool has_zone(struct bytes format)
+{
+    return has_directive(format, "zZ") || format_time_unit_ms(format);
+}
+
+/* Timestamps are written in UTC, and COPY FROM takes those without a zone for local times. */
+static bool check_times(struct export *ex)
 {
     struct copy_job *j = ex->j;
     struct bytes format = j->options.text[COPY_DATETIMEFORMAT];
     bool any = false;
     for (uint32_t i = 0; i < j->names_count; i++)
         any |= type_contains(ex->types[i], TYPE_TIMESTAMP);
-    if (!any || j->quiet)
-        return;
-    if (!has_directive(format, "zZ") && !format_time_unit_ms(format))
-        copy_warn(j,
-                  "DATETIMEFORMAT '%.*s' has no time zone: times are written in UTC, but COPY FROM "
-                  "reads them as local times; add %%z to include the zone\n",
-                  BYTES_FMT(format));
-    if (!has_directive(format, "f") && !j->options.given[COPY_DATETIMEFORMAT])
-        copy_warn(j,
-                  "cqlshrc's time_format '%.*s' has no milliseconds; use DATETIMEFORMAT = '%s' to "
-                  "keep them\n",
-                  BYTES_FMT(format), COPY_TIME_FORMAT);
+    if (!any || has_zone(format) || (timezone == 0 && !daylight))
+        return true;
+    copy_fail(j,
+              "DATETIMEFORMAT '%.*s' has no time zone, so its times in UTC would be taken for "
+              "local times: add %%z to the format, or run cqlsh with TZ=UTC\n",
+              BYTES_FMT(format));
+    return false;
+}
+
+static bool check_name(struct export *ex)
+{
+    const char *other = ex->path ? encoding_other_format_of_name(bytes_str(ex->path)) : NULL;
+    if (other)
+        copy_fail(ex->j,
+                  "%s would be taken for a file that is %s, but COPY writes only CSV: use a name "
+                  "that ends in .csv\n",
+                  ex->path, other);
+    return other == NULL;
 }
 
 static bool set_up(struct export *ex)
 {
     struct copy_job *j = ex->j;
     const struct copy_options *o = &j->options;
+    struct bytes *times = &j->options.text[COPY_DATETIMEFORMAT];
+    if (!o->given[COPY_DATETIMEFORMAT] && !(has_zone(*times) && has_directive(*times, "fQ")))
+        *times = bytes_str(COPY_TIME_FORMAT); /* the screen's format would lose a part */
     ex->format = format_options_default();
     ex->format.csv = ex->format.exact = true;
     ex->format.exact_floats = !o->given[COPY_FLOATPRECISION];
@@ -479,9 +493,9 @@ static bool set_up(struct export *ex)
     ex->page_rows = PAGE_ROWS_FIRST;
     fit_pages(ex, NULL);
     write_query(ex);
-    if (!copy_connect(j, on_answer) || !prepare(ex) || !cut_ranges(ex))
+    if (!check_name(ex) || !copy_connect(j, on_answer) || !prepare(ex) || !cut_ranges(ex) ||
+        !check_times(ex))
         return false;
-    warn_of_times(ex);
     if (ex->path != NULL)
         return open_file(ex);
     if (o->number[COPY_MAXOUTPUTSIZE] > 0)

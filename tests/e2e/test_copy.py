@@ -4,7 +4,9 @@ people save them, with errors, and with a million rows.
 Ours is $CQLSH, or the cqlsh beside the helenusd that is tested; the real one is the venv's."""
 
 import csv
+import gzip
 import io
+import json
 import os
 import pathlib
 import re
@@ -280,8 +282,7 @@ PLAIN = 'a,b,c\n1,Ada,"She said ""yes"""\n2,Zoë,C:\\temp\n3,Grace,"two\nlines"\
     ('comments', ('# a, b and c\n#made,by,hand\nb\n' + PLAIN).encode(), 'is in line 4'),
     ('a title and semicolons', ('People, all;;\n' + PLAIN.replace(',', ';')).encode('utf-16'),
      'is in line 2'),
-    ('another column', re.sub(r'([cp"])\n|(?<=Ann,)\n', r'\1,z\n', PLAIN).encode(),
-     "'z' of 'x.csv' is not a column and was skipped"),
+    ('row numbers', re.sub(r'(?m)^(?=\d,)', '7,', ',' + PLAIN).encode(), ''),
 ])
 def test_files_of_spreadsheets(shell, cql, table, tmp_path, name, content, said):
     (tmp_path / 'x.csv').write_bytes(content)
@@ -303,26 +304,33 @@ def test_other_encodings_are_named(shell, cql, table, tmp_path):
     assert done.status == 2 and b"'x.csv' has bytes that are not valid UTF-16" in done.err, done
 
 
-@pytest.mark.parametrize('header, statement, expected, said', [
-    ('a,c,b', '{t}', (1, 'y', 'x'), ''),
-    ('b,a', '{t}', (2, '1', None), ''),
-    ('a,c,name', '{t}', (1, None, 'x'), "'name' of 'x.csv' is not a column and was skipped"),
-    ('a,name,c', '{t}', (1, 'x', 'y'), "the header of 'x.csv' has 'name', which is not a "
-                                       "column; fields were read in the table's column order: a, b, c"),
-    ('a,c,b', '{t} (a, b, c)', (1, 'x', 'y'), "'x.csv' has 'c' where the column list has 'b'; "
-                                              "fields were read in the order of the list: a, b, c"),
-    ('id,first,last', '{t} (a, b, c)', (1, 'x', 'y'), ''),
-    ('a,c,b', '{t} (a, c, b)', (1, 'y', 'x'), ''),
+@pytest.mark.parametrize('header, columns, expected', [
+    ('a,c,b', '', (1, 'y', 'x')),
+    ('b,a', '', (2, '1', None)),
+    ('id,first,last', '(a, b, c)', (1, 'x', 'y')),
+    ('a,c,b', '(a, c, b)', (1, 'y', 'x')),
 ])
-def test_headers_and_lists(shell, cql, table, tmp_path, header, statement, expected, said):
+def test_headers_and_lists(shell, cql, table, tmp_path, header, columns, expected):
     (tmp_path / 'x.csv').write_text(header + '\n' + ('1,2\n' if header == 'b,a' else '1,x,y\n'))
-    done = shell(f"COPY {statement.replace('{t}', table)} FROM 'x.csv' WITH HEADER=true")
-    assert done.status == 0 and rows(cql) == [expected], done
-    assert said in done.err.decode() and bool(said) == bool(done.err), done
+    done = shell(f"COPY {table} {columns} FROM 'x.csv' WITH HEADER=true")
+    assert done.status == 0 and rows(cql) == [expected] and not done.err, done
+
+
+def test_a_header_that_contradicts_the_list(shell, cql, table, tmp_path):
+    (tmp_path / 'x.csv').write_text('a,c,b\n1,x,y\n')
+    done = shell(f"COPY {table} (a, b, c) FROM 'x.csv' WITH HEADER=true")
+    assert done.status == 2 and b"has 'c' where the column list has 'b'" in done.err, done
+    assert rows(cql) == []
+    done = shell(f"COPY {table} (a, b, c) FROM 'x.csv' WITH HEADER=false AND SKIPROWS=1")
+    assert done.status == 0 and rows(cql) == [(1, 'x', 'y')], done
 
 
 def test_headers_that_leave_doubt(shell, cql, table, tmp_path):
     for text, said in (('a,b,b\n1,x,y\n', b"its header has 'b' twice"),
+                       ('a,c,name\n1,x,y\n', b"has 'name', and the table's columns are a, b, c"),
+                       ('a,from,to\n1,x,y\n', b"its header has 'from', 'to'"),
+                       ('i,j,k\n1,x,y\n', b'add a column list'),
+                       ('a,b,c,z\n1,x,y,z\n', b'SKIPCOLS'),
                        ('i,j,k\n1,x,y\na,c,b\n2,x,y\n', b'the lines above it look like rows')):
         (tmp_path / 'x.csv').write_text(text)
         done = shell(f"COPY {table} FROM 'x.csv' WITH HEADER=true")
@@ -366,7 +374,9 @@ def test_headers_without_a_key_and_headers_taken_for_rows(shell, cql, keyspace, 
     cql.execute('CREATE TABLE names (id text PRIMARY KEY, name text)')
     (tmp_path / 'x.csv').write_text('id,name\n1,x\n')
     done = shell(f"COPY {keyspace}.names FROM 'x.csv'")
-    assert b"the first line of 'x.csv' looks like a header, but was read as a row; specify WITH HEADER = true" in done.err, done
+    assert done.status == 2 and b'its first line looks like a header' in done.err, done
+    assert rows(cql, table='names') == []
+    assert shell(f"COPY {keyspace}.names FROM 'x.csv' WITH HEADER=false").imported == 2
     (tmp_path / 'x.csv').write_text('id,name,other\n1,x,5\n')
     done = shell(f"COPY {keyspace}.names FROM 'x.csv' WITH HEADER=true AND SKIPCOLS='other'")
     assert done.status == 0 and done.err == b'' and ('1', 'x') in rows(cql, table='names'), done
@@ -377,6 +387,7 @@ def test_each_file_has_a_header_of_its_own(shell, cql, table, tmp_path):
     (tmp_path / '2.csv').write_text('c;b;a\nc;b;2\nbad;"";x\n')
     (tmp_path / '3.csv').write_text('a,b\n3,b\n')
     (tmp_path / '4.csv').write_text('a,b,c\n4,b,c\n')
+    (tmp_path / '5.csv').write_text('a,from,to\n5,b,c\n')
     done = shell(f"COPY {table} FROM '*.csv' WITH HEADER=true AND ERRFILE='failed'")
     assert done.status == 2 and rows(cql) == [(i, 'b', 'c') for i in (1, 2, 4)], done
     assert b"'3.csv' was skipped: its header lacks a column of the first file" in done.err, done
@@ -448,26 +459,70 @@ def test_times_as_numbers_make_the_round_trip(shell, cql, keyspace, form):
         (a, ms, ms) for a, ms in enumerate(times)]
 
 
-@pytest.mark.parametrize('line, warns', [('1, a,"[1, 2]"', True), ('1," a","[1, 2]"', False)])
-def test_spaces_after_delimiters_beside_a_quoted_field(shell, cql, keyspace, tmp_path, line, warns):
+@pytest.mark.parametrize('text, options, stored', [
+    ('1, a,"[1, 2]"\n', '', []),
+    ('1, a,\n2, b,\n', '', []),
+    ('1,a,\n2, b,\n', '', [' b', 'a']),
+    ('1, a, "[1, 2]"\n', 'WITH SKIPSPACES=true', ['a']),
+    ('1, a,"[1, 2]"\n', 'WITH SKIPSPACES=false', [' a']),
+    ('1," a","[1, 2]"\n', '', [' a']),
+    ('1, a,\n2,b,\n', '', [' a', 'b'])])
+def test_spaces_after_delimiters(shell, cql, keyspace, tmp_path, text, options, stored):
     cql.execute('CREATE TABLE s (a int PRIMARY KEY, b text, c list<int>)')
-    (tmp_path / 't.csv').write_text(line + '\n')
-    done = shell(f"COPY {keyspace}.s FROM 't.csv'")
-    assert done.imported == 1 and (b'a space after each delimiter' in done.err) == warns, done
+    (tmp_path / 't.csv').write_text(text)
+    done = shell(f"COPY {keyspace}.s FROM 't.csv' {options}")
+    assert [b for b, in rows(cql, 'b', 's')] == stored, done
+    assert done.status == 0 if stored else done.status == 2 and b'SKIPSPACES' in done.err, done
 
 
-def test_formats_that_lose_a_part_of_times_are_named(shell, cql, keyspace, table, tmp_path):
+def test_no_part_of_a_time_is_lost_unless_that_is_asked_for(shell, cql, keyspace, table, tmp_path):
     cql.execute('CREATE TABLE times (k int PRIMARY KEY, t list<timestamp>)')
-    assert shell(f"COPY {keyspace}.times TO 'x.csv'").err == b''
-    assert shell(f"COPY {table} TO 'x.csv' WITH DATETIMEFORMAT='%Y'").err == b''
-    done = shell(f"COPY {keyspace}.times TO 'x.csv' WITH DATETIMEFORMAT='%Y-%m-%d %H:%M'")
-    assert done.status == 0 and b'has no time zone: times are written in UTC' in done.err, done
-    assert b'milliseconds' not in done.err, done
+    cql.execute('INSERT INTO times (k, t) VALUES (1, [1001])')
+    options = "TO STDOUT WITH DATETIMEFORMAT='%Y-%m-%d %H:%M'"
+    assert shell(f'COPY {table} {options}', zone='Asia/Tokyo').status == 0
+    assert b"'1970-01-01 00:00'" in shell(f'COPY {keyspace}.times {options}').out
+    done = shell(f'COPY {keyspace}.times {options}', zone='Asia/Tokyo')
+    assert done.status == 2 and b'has no time zone' in done.err and not done.out, done
     (tmp_path / '.cassandra').mkdir()
     (tmp_path / '.cassandra' / 'cqlshrc').write_text('[ui]\ntime_format = %Y-%m-%d %H:%M:%S%z\n')
-    done = shell(f"COPY {keyspace}.times TO 'x.csv'")
-    assert done.status == 0, done
-    assert b"cqlshrc's time_format '%Y-%m-%d %H:%M:%S%z' has no milliseconds" in done.err, done
+    assert b'00:00:01.001+0000' in shell(f'COPY {keyspace}.times TO STDOUT').out
+
+
+def test_backslashes_in_collections(shell, cql, keyspace, tmp_path):
+    """The escapes of CSV do not touch those of JSON, Python and PostgreSQL."""
+    texts = ['C:\\new', 'a "b", c\\', 'two\nlines', "it's"]
+    cql.execute('CREATE TABLE x (a int PRIMARY KEY, b list<text>)')
+    with open(tmp_path / 'x.csv', 'w', newline='') as file:
+        csv.writer(file).writerows([
+            (1, json.dumps(texts)), (2, '{"C:\\\\new","a \\"b\\", c\\\\","two\nlines",it\'s}'),
+            (3, texts[:1]), (4, texts[2:3])])
+    done = shell(f"COPY {keyspace}.x FROM 'x.csv'")
+    assert done.status == 2 and re.search(rb"json.dumps.*line 5 of 'x.csv', column 'b'", done.err)
+    before = rows(cql, table='x')
+    assert before == [(1, texts), (2, texts), (3, texts[:1])]
+    done = shell(f"COPY {keyspace}.x TO 'x.csv'; TRUNCATE {keyspace}.x; "
+                 f"COPY {keyspace}.x FROM 'x.csv'")
+    assert done.status == 0 and rows(cql, table='x') == before, done
+
+
+@pytest.mark.parametrize('options', ['', 'WITH MAXBATCHSIZE=1', 'WITH PREPAREDSTATEMENTS=false'])
+def test_null_counters_stay_null(shell, cql, keyspace, tmp_path, options):
+    cql.execute('CREATE TABLE n (a int, b text, x counter, y counter, PRIMARY KEY (a, b))')
+    (tmp_path / 'x.csv').write_text("1,it's,,5\n2,b,0,\n3,b,,\n4,b,-1,2\n")
+    done = shell(f"COPY {keyspace}.n FROM 'x.csv' {options}")
+    assert done.status == 0 and done.imported == 4, done
+    assert rows(cql, table='n') == [(1, "it's", None, 5), (2, 'b', 0, None), (4, 'b', -1, 2)]
+
+
+def test_files_that_are_not_csv(shell, cql, table, tmp_path):
+    for content, said in ((gzip.compress(b'1,a,b\n'), b'is compressed with gzip'),
+                          (b'1,a,"cut', b'ends inside a quoted field')):
+        (tmp_path / 'x').write_bytes(content)
+        done = shell(f"COPY {table} FROM 'x'")
+        assert done.status == 2 and said in done.err and rows(cql) == [], done
+    for name in 'x.parquet', 'x.csv.GZ':
+        done = shell(f"COPY {table} TO '{name}'")
+        assert done.status == 2 and b'only CSV' in done.err and not (tmp_path / name).exists(), done
 
 
 def test_nasty_fields_come_in(shell, cql, table, tmp_path):
@@ -545,7 +600,9 @@ def test_files_do_not_control_the_terminal(shell, table, tmp_path):
     (tmp_path / 'a.csv').write_text('a,\033[31mred,\u009b2J\n\u009b31mx,ä\033[0m,c\n')
     done = shell(f"COPY {table} FROM 'a.csv' WITH HEADER=true")
     said = done.err.decode()
-    assert done.status == 2 and r"'\x1b[31mred', which is not a column" in said, done
+    assert done.status == 2 and r"its header has '\x1b[31mred'" in said, done
+    done = shell(f"COPY {table} (a, b, c) FROM 'a.csv' WITH HEADER=true")
+    said += done.err.decode()
     assert r'Failed to parse \u009b31mx' in said
     assert '\033' not in said + done.out.decode() and '\u009b' not in said + done.out.decode()
 
@@ -591,7 +648,7 @@ def test_several_files_and_patterns(shell, cql, table, tmp_path):
     (tmp_path / 'd').mkdir()
     for i in range(4):
         (tmp_path / 'd' / f'part{i}.csv').write_text(f'a,b,c\r\n{i},x,y\r\n')
-    (tmp_path / 'one [1].csv').write_text('a,b,c\n100,x,"y')  # no end, and a name like a pattern
+    (tmp_path / 'one [1].csv').write_text('a,b,c\n100,x,"y"')  # no end, and a name like a pattern
     done = shell(f"COPY {table} FROM 'd/*.csv, one [1].csv' WITH HEADER=true")
     assert done.imported == 5 and done.files == 5 and rows(cql,
                                                            'a') == [(0,), (1,), (2,), (3,),
