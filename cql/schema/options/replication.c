@@ -184,6 +184,19 @@ static err_t check_simple(const struct option_map *m, struct bytes keyspace, str
     return OK;
 }
 
+/* Of an ALTER that changes nothing: its user would count on replicas that do not exist. */
+static err_t check_raise(const struct option_map *given, const struct replication *r,
+                         int32_t factor, struct fail *fail)
+{
+    for (const struct replication_dc *d = r->dcs; d < r->dcs + r->dcs_count; d++)
+        if (d->factor < factor && !has(given, d->dc))
+            return fail_set(fail, ERR_CONFIG,
+                            "'replication_factor' does not change datacenter %.*s, which would "
+                            "keep the factor %d: name it to change its factor",
+                            BYTES_FMT(d->dc), d->factor);
+    return OK;
+}
+
 err_t replication_make(struct arena *a, const struct option_map *given,
                        const struct replication *previous, struct bytes keyspace,
                        const struct schema_env *env, struct replication *out, struct fail *fail)
@@ -223,6 +236,8 @@ err_t replication_make(struct arena *a, const struct option_map *given,
     struct bytes factor = option_map_get_str(given, "replication_factor");
     if (factor.p)
         TRY(parse_factor(factor, &checked, fail));
+    if (factor.p && previous && replication_is_same(previous, out))
+        TRY(check_raise(given, out, checked, fail));
     replication_warn_ignored(a, given, previous, out, env);
     return OK;
 }

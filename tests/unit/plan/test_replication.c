@@ -110,7 +110,8 @@ static void test_create(void **state)
     create(NTS ", 'us-east': 3, 'eu-west': 3", "eu-west:3 us-east:3");
     create(NTS ", 'us-east': 2", "us-east:2");
     create(NTS ", 'replication_factor': 1", "asia:1 eu-west:1 us-east:1");
-    create(NTS, "asia:1 eu-west:1 us-east:1");
+    create(NTS, "asia:1 eu-west:3 us-east:3");
+    create(SIMPLE, "replication_factor:3");
     create(NTS ", 'replication_factor': 3",
            "asia:3 eu-west:3 us-east:3" WARN("3", "1") " for datacenter asia");
     create(NTS ", 'replication_factor': 3, 'asia': 1", "asia:1 eu-west:3 us-east:3");
@@ -160,7 +161,10 @@ static void test_alter(void **state)
     alter("k", NTS ", 'replication_factor': 3, 'us-east': 0",
           "asia:1 eu-west:3" KEEPS("asia", "1"));
     alter("k", NTS ", 'us-east': 3", "us-east:3");
-    alter("k", NTS, "asia:1 eu-west:1 us-east:3" REPAIR);
+    alter("k", NTS, "asia:1 eu-west:3 us-east:3" REPAIR);
+    alter("k", NTS ", 'replication_factor': 2",
+          "CONFIG: 'replication_factor' does not change datacenter asia, which would keep the "
+          "factor 1: name it to change its factor");
     /* And back. */
     alter("k", SIMPLE ", 'replication_factor': 3", "replication_factor:3");
 }
