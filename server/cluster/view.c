@@ -430,8 +430,9 @@ void address_format(struct address a, char *out)
     snprintf(out + n, (size_t)(ADDRESS_TEXT_MAX - n), "]:%u", a.port);
 }
 
-bool view_is_only_replica(const struct view *v, const struct keyspace *ks)
+bool view_is_only_replica(const void *view, const struct keyspace *ks)
 {
+    const struct view *v = view;
     const struct view_keyspace *k = ks->is_virtual ? NULL : view_keyspace(v, ks->name);
     const struct placement *p = k ? k->placement : NULL;
     for (uint32_t i = 0; p && i < p->ring->tokens_count; i++) {

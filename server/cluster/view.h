@@ -313,8 +313,9 @@ static inline bool member_knows(const struct view *v, const struct member *m, en
     return m == view_self(v) || m->features >= feature || v->features >= feature;
 }
 
-/* True if this node is the only replica of some range of the keyspace. */
-bool view_is_only_replica(const struct view *v, const struct keyspace *ks);
+/* True if this node is the only replica of some range of the keyspace. view is a struct view: the
+ * store is given this function as a callback. */
+bool view_is_only_replica(const void *view, const struct keyspace *ks);
 
 /* True of a loopback address. */
 static inline bool address_is_localhost(struct address a)

@@ -712,16 +712,11 @@ static bool is_flushed(const struct repair_shard *r, const struct repair_ask *a)
     return !a->with_others && !in_memory && s->file.writer == NULL;
 }
 
-static bool is_alone(void *view, const struct keyspace *ks)
-{
-    return view_is_only_replica(view, ks);
-}
-
 /* Judges earlier losses by what the node knows now. */
 static err_t hide_what_is_due(const struct shard *s)
 {
     TRY(store_hide_after_lost_writes(s->store));
-    return store_judge_holes_again(s->store, s->host.coord.view->epoch, is_alone,
+    return store_judge_holes_again(s->store, s->host.coord.view->epoch, view_is_only_replica,
                                    s->host.coord.view);
 }
 

@@ -81,18 +81,13 @@ static bool has_peers(const struct lost_log *x)
     return x->view->members_count > 1;
 }
 
-static bool is_alone(void *view, const struct keyspace *ks)
-{
-    return view_is_only_replica(view, ks);
-}
-
 /* The store hides the rows that the lost writes may have deleted. A file that has gone back in time
  * has lost flushes, too. */
 static err_t begin_rebuild(const struct lost_log *x, struct store *s, bool file_is_older)
 {
     TRY(store_begin_rebuild(s, wall_s(x->now.wall)));
     return store_note_lost_writes(s, x->view->schema, file_is_older ? LOST_OF_RUN : LOST_OF_LOG,
-                                  is_alone, (void *)x->view);
+                                  view_is_only_replica, x->view);
 }
 
 static err_t mark_shard(const struct lost_log *x, uint32_t shard, bool file_is_older,

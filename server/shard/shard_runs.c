@@ -230,11 +230,6 @@ static bool begin(struct file_job *job)
     return s->runs.slice && run_job_writes_level(s->runs.slice);
 }
 
-static bool is_alone(void *shard, const struct keyspace *ks)
-{
-    return view_is_only_replica(((struct shard *)shard)->host.coord.view, ks);
-}
-
 void shard_runs_go_on(struct shard *s)
 {
     struct shard_runs *r = &s->runs;
@@ -243,7 +238,7 @@ void shard_runs_go_on(struct shard *s)
     bool has_work = is_awaited || store_has_run_work(s->store);
     r->due.us = now.mono.us + (has_work ? LOOK_US : IDLE_US);
     r->waits_to_retry = false;
-    store_runs_tell_others(s->store, wall_s(now.wall), is_alone, s);
+    store_runs_tell_others(s->store, wall_s(now.wall), view_is_only_replica, s->host.coord.view);
     if (r->slice || !has_work)
         return;
     int64_t until_us = __atomic_load_n(&s->node->job_pace->merges_rest_until_us, __ATOMIC_RELAXED);

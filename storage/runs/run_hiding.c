@@ -90,6 +90,12 @@ static bool is_nameless(struct run_hiding *h, struct bytes key)
     return p.is_long && !bytes_equal(bytes_of(p.b, p.n), bytes_of(h->named.b, h->named.n));
 }
 
+/* A new run that cannot be written does no harm to what is stored. */
+static err_t of_draft(err_t err)
+{
+    return err == ERR_IO ? ERR_UNAVAILABLE : err;
+}
+
 /* A damaged entry stays in the level, where repair heals it. */
 static err_t copy_entry(struct run_hiding *h, const struct entry_map *from, struct bytes key)
 {
@@ -102,8 +108,7 @@ static err_t copy_entry(struct run_hiding *h, const struct entry_map *from, stru
     bloom_add(&w->filter, token_load(key.p));
     w->level.put_bytes += payload.n;
     w->run.partitions = 1;
-    err = entry_map_put(&w->level.view.map, key, payload, false);
-    return err == ERR_IO ? ERR_UNAVAILABLE : err;
+    return of_draft(entry_map_put(&w->level.view.map, key, payload, false));
 }
 
 /* Returns ERR_NOT_FOUND after the last entry. */
@@ -123,12 +128,6 @@ static err_t copy_entries(struct run_hiding *h, const struct entry_map *from, ui
     h->next_key.n = 0;
     buf_put_bytes(&h->next_key, key);
     return OK;
-}
-
-/* A new run that cannot be written does no harm to what is stored. */
-static err_t of_draft(err_t err)
-{
-    return err == ERR_IO ? ERR_UNAVAILABLE : err;
 }
 
 /* Readers only ask whether a count is 0, so those of the whole level serve. */

@@ -15,7 +15,8 @@ struct noted_loss {
 /* Another one, with runs.restored_seq (be64). */
 static const char restored_key[] = "restored";
 
-void store_runs_tell_others(struct store *s, int64_t now_s, is_only_replica *is_alone, void *ctx)
+void store_runs_tell_others(struct store *s, int64_t now_s, is_only_replica *is_alone,
+                            const void *ctx)
 {
     if (s->schema == NULL || s->runs.told_s == now_s)
         return;
@@ -278,7 +279,7 @@ static bool may_lack_restored(struct store *s, struct arena *a)
 }
 
 err_t store_note_lost_writes(struct store *s, const struct schema *schema, enum lost_part lost,
-                             is_only_replica *is_alone, void *ctx)
+                             is_only_replica *is_alone, const void *ctx)
 {
     struct arena a;
     struct bytes noted;
@@ -415,7 +416,8 @@ static err_t judge_again(struct store *s, const struct table *t, enum strictness
     return err;
 }
 
-err_t store_judge_holes_again(struct store *s, uint64_t epoch, is_only_replica *is_alone, void *ctx)
+err_t store_judge_holes_again(struct store *s, uint64_t epoch, is_only_replica *is_alone,
+                              const void *ctx)
 {
     const struct table *t;
     if (s->holes_mark == 0)

@@ -79,15 +79,16 @@ void store_runs_read_for(struct store *s, const struct uuid *session);
 /* --- Hidden rows: see run_losses.h --- */
 
 /* True if this node is the only replica of some of the keyspace's tokens. */
-typedef bool is_only_replica(void *ctx, const struct keyspace *ks);
+typedef bool is_only_replica(const void *ctx, const struct keyspace *ks);
 /* Tells whether the rows in runs have other replicas. It matters only if a file is damaged, and is
  * to be called about once a second while there are runs. */
-void store_runs_tell_others(struct store *s, int64_t now_s, is_only_replica *is_alone, void *ctx);
+void store_runs_tell_others(struct store *s, int64_t now_s, is_only_replica *is_alone,
+                            const void *ctx);
 
 /* Notes durably that a rebuilding shard has lost writes at unknown tokens. The note lasts until
  * store_rebuilt(), because the node may yet learn that a table was altered while it was down. */
 err_t store_note_lost_writes(struct store *s, const struct schema *schema, enum lost_part lost,
-                             is_only_replica *is_alone, void *ctx) MUST_USE;
+                             is_only_replica *is_alone, const void *ctx) MUST_USE;
 /* True if that note and the present schema ask for rows to be hidden. No repair may read the store
  * then. It costs nothing unless the schema has changed. */
 bool store_must_hide(struct store *s);
@@ -99,7 +100,7 @@ err_t store_hide_after_lost_writes(struct store *s) MUST_USE;
  * or while the node was the only replica. No repair may read the store before. epoch changes
  * whenever is_alone() may. ERR_BUSY: a job has its turn. */
 err_t store_judge_holes_again(struct store *s, uint64_t epoch, is_only_replica *is_alone,
-                              void *ctx) MUST_USE;
+                              const void *ctx) MUST_USE;
 /* Returns how much more free disk space the copy of the table's hidden rows waits for, or 0. */
 uint64_t store_hiding_lacks_bytes(const struct store *s, const struct table *t);
 

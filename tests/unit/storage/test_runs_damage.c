@@ -155,10 +155,10 @@ static void test_a_narrow_sweep_passes_a_whole_piece(void **state)
 
 /* --- A file loses a tombstone ----------------------------------------------------------------- */
 
-static bool says(void *answer, const struct keyspace *ks)
+static bool says(const void *answer, const struct keyspace *ks)
 {
     (void)ks;
-    return *(bool *)answer;
+    return *(const bool *)answer;
 }
 
 static void add_replicated_keyspace(struct bench *b, struct schema *s, const char *name)
@@ -643,7 +643,7 @@ static void test_an_only_replica_hides_nothing(void **state)
     bench_free(b);
 }
 
-static bool is_other(void *ctx, const struct keyspace *ks)
+static bool is_other(const void *ctx, const struct keyspace *ks)
 {
     (void)ctx;
     return bytes_equal(ks->name, bytes_str("other"));
