@@ -343,6 +343,16 @@ bool replicas_may_lack(const struct replicas *all, uint32_t absent)
     return true;
 }
 
+/* dc is null for all datacenters. */
+static bool changes_in(const struct replicas *all, struct bytes dc)
+{
+    for (uint16_t i = 0; !bytes_is_null(dc) && i < all->count; i++)
+        if ((all->before ^ all->after) >> i & 1 &&
+            bytes_equal(all->view->members[all->nodes[i]].dc, dc))
+            return true;
+    return bytes_is_null(dc);
+}
+
 bool replicas_can_wait_for(const struct replicas *all, uint32_t some)
 {
     static const uint16_t levels[] = {CL_QUORUM, CL_SERIAL, CL_EACH_QUORUM};
@@ -352,7 +362,7 @@ bool replicas_can_wait_for(const struct replicas *all, uint32_t some)
     is.replication = is.next_replication;
     for (size_t i = 0; i < sizeof levels / sizeof *levels; i++)
         for (struct terms terms = {.cl = levels[i], .all = &is}; next_term(&terms, &t);)
-            if (votes(is.after, &t) >= t.needed && votes(is.after & ~some, &t) < t.needed)
+            if (votes(is.after, &t) >= t.needed && votes(is.after & ~some, &t) < t.needed && changes_in(all, t.dc))
                 return false;
     return true;
 }

@@ -120,6 +120,7 @@ bool moves_may_sync(const struct keyspace *ks, const struct replicas *all, uint3
     before.next_replication = before.replication;
     return (absent & ~excused(all) & (moves_gaining(all) | moves_leaving(all))) == 0 &&
            replicas_may_lack(all, absent & ~lost) &&
+           replicas_can_wait_for(all, absent & ~moves_dead(all)) &&
            replicas_may_lack(&before, (absent | lacking) & ~lost);
 }
 
@@ -129,7 +130,8 @@ bool moves_may_refuse(const struct keyspace *ks, const struct replicas *all, uin
     uint32_t absent = replicas_all(all) & ~present & ~moves_lost(ks, all);
     return (full & moves_gaining(all)) == 0 &&
            (ks->is_system || (full & all->after) == 0 ||
-            replicas_may_lack(all, (absent | full) & all->after));
+            (replicas_may_lack(all, (absent | full) & all->after) &&
+             replicas_can_wait_for(all, (absent | full) & ~moves_dead(all))));
 }
 
 static uint32_t find_members(const struct replicas *all, const member_number *members, size_t count)

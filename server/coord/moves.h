@@ -57,12 +57,13 @@ bool moves_may_pass_over(const struct view *both, const member_number *members, 
  * that was acknowledged is missed: all that gain or leave it and are neither declared dead nor
  * passed over take part, and the absent are no quorum. Those of `lacking` take part too, and get
  * what they lack, but what only they had counts as absent: each write of before was on a quorum of
- * the replicas before. If only such replicas stay, they must be refilled first, because nobody can
+ * the replicas before. The next change relies on that too, so the present must be a quorum of the
+ * replicas after. If only lacking replicas stay, they must be refilled first, because nobody can
  * refill them afterwards. That takes all replicas, so it is not waited for if one is absent. */
 bool moves_may_sync(const struct keyspace *ks, const struct replicas *all, uint32_t present,
                     uint32_t lacking);
 /* True if it is enough that those of `full`, which are present, give what they have and take
- * nothing: none gains the range, and those that stay are no quorum together with the absent. */
+ * nothing: none gains the range, and the others that stay are a quorum. */
 bool moves_may_refuse(const struct keyspace *ks, const struct replicas *all, uint32_t present,
                       uint32_t full);
 /* True if moves_may_sync() is so of all ranges. Else *waits_for, which may be NULL, is a member

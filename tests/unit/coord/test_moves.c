@@ -172,6 +172,38 @@ static void test_fewer_and_dead(void **state)
     cluster_free(&c);
 }
 
+/* A write at QUORUM goes through two changes of the factor, with any staying nodes down in each.
+ * Every quorum must then have it. */
+static void test_two_changes_in_a_row(void **state)
+{
+    (void)state;
+    enum { NODES = 5, SETS = 1 << NODES };
+    struct cluster c;
+    struct replicas all;
+    cluster_init(&c, "dc1/r1 dc1/r1 dc1/r1 dc1/r1 dc1/r1", "SimpleStrategy replication_factor 5");
+    replicas_of(&c.env, c.table->ks, (struct token){500}, &all);
+    for (int n = 0; n < NODES * NODES * NODES * SETS * SETS * SETS; n++) {
+        int factors[3] = {1 + n % NODES, 1 + n / NODES % NODES, 1 + n / NODES / NODES % NODES};
+        uint32_t sets = (uint32_t)n / (NODES * NODES * NODES), has = sets % SETS;
+        bool is_possible = has < 1u << factors[0] && __builtin_popcount(has) > factors[0] / 2;
+        for (int i = 0; is_possible && i < 2; i++) {
+            struct replication was = {.class = REPLICATION_SIMPLE, .factor = factors[i]},
+                               is = {.class = REPLICATION_SIMPLE, .factor = factors[i + 1]};
+            all.replication = &was;
+            all.next_replication = &is;
+            all.before = (1u << was.factor) - 1;
+            all.after = (1u << is.factor) - 1;
+            all.count = (uint16_t)(was.factor > is.factor ? was.factor : is.factor);
+            uint32_t present = (sets /= SETS) % SETS;
+            is_possible = present <= replicas_all(&all) && moves_may_sync(c.table->ks, &all, present, 0);
+            has = (has & present ? has | present : has) & all.after;
+        }
+        if (is_possible && __builtin_popcount(has) <= factors[2] / 2)
+            fail_msg("factors %d, %d, %d leave it on %o", factors[0], factors[1], factors[2], has);
+    }
+    cluster_free(&c);
+}
+
 /* Node 3 comes for node 0. */
 static void test_down_or_full(void **state)
 {
@@ -207,6 +239,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_down_or_full),
         cmocka_unit_test(test_lacking),
+        cmocka_unit_test(test_two_changes_in_a_row),
         cmocka_unit_test(test_lacking_beside_dead),
         cmocka_unit_test(test_lost_only_copies),
         cmocka_unit_test(test_the_last_replica_is_refilled_first),
