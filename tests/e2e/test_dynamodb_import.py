@@ -243,7 +243,8 @@ def test_damaged_files_are_named_and_the_others_imported(move):
         assert move.items() == items(50)[31:]
     for path, content in sound.items():
         dynamodb_exports.write_manifest(path, content)
-    move.run()
+    assert 'clients have deleted since' in move.run(status=1)
+    move.run('--overwrite')
     assert move.items() == items(49)
 
 
@@ -262,6 +263,18 @@ def test_refused_items_are_listed_and_hold_back_later_exports(move):
                 r'"901"}} .*38 significant digits', r'"keyless"}} .*Missing the key s',
                 'record 14 .*not JSON', 'neither Item nor Keys', 'not JSON'), strict=True):
             assert re.search(words, line)
+
+
+def test_a_further_run_sends_only_the_refused_records(move):
+    move.create()
+    records = items(30)
+    move.amazon.full([{'p': S('keyless')}, *records[:11], b'[]', b'[]', *records[11:]], files=1)
+    assert len(move.refusals(move.run(status=1))) == 3
+    for each in records:
+        move.db.delete_item(TableName=move.name, Key={name: each[name] for name in 'ps'})
+    for _ in range(2):
+        assert len(move.refusals(move.run(status=1))) == 3
+        assert move.items() == []
 
 
 @pytest.mark.unsanitized('measures memory')

@@ -189,15 +189,18 @@ static void test_position(void **state)
                          .reached_ms = 5,
                          .begun_ms = 6,
                          .manifest = bytes_str("m"),
-                         .done = (int64_t[]){0, 7, FILE_IS_DONE},
-                         .files_count = 3,
                          .left_out = 1,
                          .left_out_bytes = 9,
                          .limit_ms = 10},
                     back;
     struct buf text = buf_in(&arena), again = buf_in(&arena);
+    position_begin_files(&p, 3, &arena);
+    p.done[1] = 7;
+    p.done[2] = FILE_IS_DONE;
+    buf_put(&p.owed[1], ((int64_t[]){2, -1, 6}), 3 * sizeof(int64_t));
     position_print(&p, bytes_str("one"), &text);
     assert_true(position_parse(buf_bytes(&text), bytes_str("one"), &arena, &back));
+    assert_true(position_owed_count(&back, 1) == 2 && position_owed(&back, 1)[1] == 6);
     position_print(&back, bytes_str("one"), &again);
     assert_true(bytes_equal(buf_bytes(&text), buf_bytes(&again)));
     assert_true(position_parse(buf_bytes(&text), bytes_str("two"), &arena, &back));

@@ -79,6 +79,19 @@ static err_t open_state(struct import *x, struct fail *fail)
                           "%s is not a state file of helenus-migrate --dynamodb-export", path);
 }
 
+/* Another export of the same period has the same records in other files, so all are sent again. */
+static err_t check_resumed(const struct import *x, struct bytes manifest, struct fail *fail)
+{
+    const struct position *p = &x->position;
+    if (!p->begun_ms || bytes_equal(p->manifest, manifest) || x->run->options->overwrite)
+        return OK;
+    return fail_set(fail, ERR_INVALID,
+                    "%s is not the export whose import is incomplete, so it would bring back the "
+                    "items that clients have deleted since. Finish the other one, or give "
+                    "--overwrite if no client has written to the table",
+                    x->exports.at->folder);
+}
+
 static err_t check_manifests(const struct import *x, struct fail *fail)
 {
     err_t err = OK;
@@ -90,6 +103,8 @@ static err_t check_manifests(const struct import *x, struct fail *fail)
         uint8_t md5[MD5_BYTES];
         if ((err = exports_read_files(&x->exports.at[i], &files, md5, &why)) != OK)
             fail_set(fail, err, "%.*s", BYTES_FMT(why.message));
+        else if (i == 0)
+            err = check_resumed(x, position_digits(bytes_of(md5, sizeof md5), &a), fail);
         arena_free(&a);
     }
     return err;
@@ -162,7 +177,6 @@ static void each_second(void *context, int64_t second)
         l->files.count, rate);
 }
 
-/* Another export of the same period has the same records in other files, and so begins anew. */
 static void begin_position(struct import *x, struct bytes manifest, struct arena *a)
 {
     struct loading *l = &x->loading;
@@ -170,15 +184,15 @@ static void begin_position(struct import *x, struct bytes manifest, struct arena
     bool resumes = bytes_equal(p->manifest, manifest) && p->files_count == l->files.count;
     if (!resumes) {
         p->manifest = manifest;
-        p->files_count = l->files.count;
-        p->done = arena_array(a, int64_t, p->files_count);
+        position_begin_files(p, l->files.count, a);
     }
     p->source = l->export->table_id;
     p->begun_ms = l->export->to_ms;
     for (size_t i = 0; i < p->files_count; i++) {
         l->ended += p->done[i] == FILE_IS_DONE;
-        l->records_count +=
-            p->done[i] == FILE_IS_DONE ? l->files.at[i].items_count : (uint64_t)p->done[i];
+        l->records_count += p->done[i] == FILE_IS_DONE
+                                ? l->files.at[i].items_count
+                                : (uint64_t)p->done[i] - position_owed_count(p, i);
     }
     run_say(x->run, stderr, "%s the %s export %s, with %llu items",
             resumes ? "resuming" : "importing", l->export->is_incremental ? "incremental" : "full",

@@ -32,6 +32,8 @@ struct loader {
     struct data_file file;
     int64_t records_count; /* before the batch */
     bool has_refusals;
+    /* Of the records that earlier runs owe: the next one, and how many there are. */
+    size_t owed_next, owed_count;
     /* The batch. */
     uint32_t count;
     struct bytes records[BATCH_RECORDS];
@@ -163,22 +165,40 @@ static bool deliver(struct loader *l)
     }
 }
 
+/* A batch has either only owed records, or only new ones. */
+static void note_position(struct loader *l)
+{
+    struct position *p = l->all->position;
+    bool is_retry = l->owed_next < l->owed_count;
+    for (uint32_t i = 0; i < l->count; i++) {
+        int64_t number = l->records_count + i;
+        bool is_owed = !l->outcomes[i].is_known || l->outcomes[i].refusal.n;
+        if (is_retry)
+            position_owed(p, l->place)[l->owed_next++] = is_owed ? number : -1;
+        else if (is_owed)
+            buf_put(&p->owed[l->place], &number, sizeof number);
+    }
+    if (!is_retry)
+        p->done[l->place] = l->records_count + l->count;
+}
+
 static void note_batch(struct loader *l)
 {
-    uint32_t refused = 0, before_first = l->has_refusals ? 0 : l->count;
-    for (uint32_t i = 0; i < l->count; i++)
+    uint32_t refused = 0, answered = 0;
+    for (uint32_t i = 0; i < l->count; i++) {
+        answered += l->outcomes[i].is_known;
         if (l->outcomes[i].refusal.n) {
             list_refusal(l, i);
-            before_first = i < before_first ? i : before_first;
             refused++;
         }
+    }
     l->has_refusals |= refused > 0;
-    l->records_count += l->count;
     pthread_mutex_lock(&l->run->lock);
-    l->all->position->done[l->place] += before_first;
-    l->all->records_count += l->count;
-    l->run->totals.rows += l->count;
-    l->run->totals.written += l->count - refused;
+    note_position(l);
+    l->records_count += l->count;
+    l->all->records_count += answered;
+    l->run->totals.rows += answered;
+    l->run->totals.written += answered - refused;
     pthread_mutex_unlock(&l->run->lock);
 }
 
@@ -197,7 +217,16 @@ static err_t skip_records(struct loader *l, int64_t count, struct fail *fail)
 
 static err_t read_batch(struct loader *l, struct fail *fail)
 {
-    uint32_t allowed = pace_begin(&l->run->pace, BATCH_RECORDS);
+    const struct position *p = l->all->position;
+    size_t left = l->owed_count - l->owed_next;
+    const int64_t *owed = left ? position_owed(p, l->place) + l->owed_next : NULL;
+    uint32_t wanted = left ? 1 : BATCH_RECORDS;
+    while (wanted < left && wanted < BATCH_RECORDS && owed[wanted] == owed[0] + wanted)
+        wanted++;
+    TRY(skip_records(l, left ? owed[0] : p->done[l->place], fail));
+    if (l->run->stop)
+        return ERR_CANCELLED;
+    uint32_t allowed = pace_begin(&l->run->pace, wanted);
     arena_reset(&l->arena);
     err_t err = data_file_read(&l->file, l->records, allowed, &l->count, fail);
     pace_end(&l->run->pace, allowed - l->count);
@@ -207,16 +236,18 @@ static err_t read_batch(struct loader *l, struct fail *fail)
 static err_t load_records(struct loader *l, const struct listed_file *f, int fd, struct fail *fail)
 {
     TRY(data_file_open(&l->file, fd, f->md5, &l->run->stop, fail));
-    TRY(skip_records(l, l->all->position->done[l->place], fail));
     for (;;) {
         TRY(read_batch(l, fail));
         if (l->count == 0)
             break;
         if (l->records_count == 0)
             check_key(l);
-        if (l->run->stop || !deliver(l))
+        if (l->run->stop)
             return ERR_CANCELLED;
+        bool is_delivered = deliver(l);
         note_batch(l);
+        if (!is_delivered)
+            return ERR_CANCELLED;
     }
     return (uint64_t)l->records_count == f->items_count
                ? OK
@@ -236,6 +267,8 @@ static void load_file(struct loader *l)
     l->path = (const char *)arena_printf(&a, "%s/%s", folder, f->name).p;
     l->records_count = 0;
     l->has_refusals = false;
+    l->owed_next = 0;
+    l->owed_count = position_owed_count(all->position, l->place);
     err_t err = exports_open(folder, f->name, all->scratch, &fd, &fail);
     /* Any other error is of the store or of this machine, and would meet all files. */
     if (err != OK && err != ERR_NOT_FOUND && err != ERR_CORRUPT && !l->run->stop)
