@@ -21,15 +21,17 @@ class Pair:
     def __init__(self, source, target, state):
         self.source, self.target, self.state = source, target, state
 
-    def command(self, *words, back=False):
+    def command(self, *words, back=False, is_exact=False):
+        if not is_exact:
+            words = '--allow-changed-expiry', *words
         ends = [f'{s.host}:{s.port}' for s in (self.source, self.target)]
         if back:
             ends.reverse()
         return [str(helenus.binary().with_name('helenus-migrate')), '--state',
                 f'{self.state}{back}', '-i', '1', *map(str, words[:-1]), *ends, words[-1]]
 
-    def run(self, *words, status=0, back=False):
-        done = subprocess.run(self.command(*words, back=back), capture_output=True, text=True,
+    def run(self, *words, status=0, **how):
+        done = subprocess.run(self.command(*words, **how), capture_output=True, text=True,
                               timeout=200)
         assert done.returncode == status, done.stderr + done.stdout[-3000:]
         return done
@@ -193,6 +195,45 @@ def test_schema_only(pair, sessions, ks):
     pair.run('--schema-only', '--mirror', ks, status=2)
     pair.run('--schema-only', ks)
     assert not list(target.execute(f'SELECT k FROM {ks}.t'))
+
+
+@pytest.mark.parametrize('table', ['(k int PRIMARY KEY)',
+                                   '(k int PRIMARY KEY, v int) WITH default_time_to_live = 900'])
+def test_a_table_whose_expiry_is_unknown_is_refused(pair, sessions, ks, table):
+    source, target = sessions
+    keyspace(source, ks)
+    source.execute(f'CREATE TABLE t {table}')
+    source.execute('INSERT INTO t (k) VALUES (1) USING TTL 600')
+    assert '--allow-changed-expiry' in pair.run(ks, status=1, is_exact=True).stderr
+    assert not list(target.execute(f'SELECT k FROM {ks}.t'))
+    pair.run(ks)
+    assert 'not be fully compared' in pair.run('--verify', ks, status=1, is_exact=True).stderr
+
+
+def test_rows_whose_expiry_is_unknown_wait_for_the_option(pair, sessions, ks):
+    source, target = sessions
+    keyspace(source, ks)
+    source.execute('CREATE TABLE t (k int PRIMARY KEY, v int)')
+    source.execute('INSERT INTO t (k, v) VALUES (0, 0)')
+    source.execute('INSERT INTO t (k) VALUES (1) USING TTL 600')
+    source.execute('INSERT INTO t (k) VALUES (2)')
+    source.execute('UPDATE t USING TTL 600 SET v = 2 WHERE k = 2')
+    for _ in range(2):
+        assert '2 rows were not copied' in pair.run(ks, status=1, is_exact=True).stderr
+        assert [row.k for row in target.execute(f'SELECT k FROM {ks}.t')] == [0]
+    pair.run(ks)
+    assert {row.k for row in target.execute(f'SELECT k FROM {ks}.t')} == {0, 1, 2}
+
+
+def test_a_change_log_is_left_out_only_on_request(pair, sessions, ks):
+    source, _ = sessions
+    keyspace(source, ks)
+    cdc = 'true' if os.environ.get('HELENUS_MIGRATE_FROM') else "{'enabled': true}"
+    source.execute(f'CREATE TABLE t (k int PRIMARY KEY, v int) WITH cdc = {cdc}')
+    for _ in range(2):
+        assert 'cdc cannot be copied' in pair.run(ks, status=1).stderr
+    pair.run('--leave-out', ks)
+    pair.run(ks)
 
 
 def test_timestamps_far_in_the_future_are_copied(make_node, tmp_path):

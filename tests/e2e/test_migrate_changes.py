@@ -126,8 +126,8 @@ def moving(make_node, tmp_path, monkeypatch):
     old, new = (make_node('--commitlog-sync', 'periodic').start() for _ in range(2))
 
     def copy(*words, status=0, source=f'{old.host}:{old.port}', repeat=1):
-        return run('helenus-migrate', '--latency', 60000, *words, ','.join([source] * repeat),
-                   f'{new.host}:{new.port}', status=status)
+        return run('helenus-migrate', '--latency', 60000, '--allow-changed-expiry', *words,
+                   ','.join([source] * repeat), f'{new.host}:{new.port}', status=status)
 
     source = old.connect()
     source.query(f'CREATE KEYSPACE ks WITH replication = {ONE}')

@@ -39,10 +39,12 @@ def test_copy_from_cassandra_3_11(cassandra, make_node, tmp_path):
     node = make_node('--materialized-views-enabled', 'true',
                      '--user-defined-functions-enabled', 'true').start()
 
-    def copy(*words):
-        return run('helenus-migrate', '--state', tmp_path / 'state', *words, cassandra.host,
-                   f'{node.host}:{node.port}')
+    ends = '--state', tmp_path / 'state', cassandra.host, f'{node.host}:{node.port}'
 
+    def copy(*words):
+        return run('helenus-migrate', '--allow-changed-expiry', *words, *ends)
+
+    assert 'the TTL of its collections' in run('helenus-migrate', *ends, status=1)
     assert 'read_repair_chance are left out' in copy()
     target = node.connect()
     target.query('USE me')
@@ -72,8 +74,8 @@ def test_the_last_run_keeps_the_collections_of_the_targets_clients(cassandra, ma
     node = make_node().start()
 
     def copy(*words, state='state', status=0):
-        return run('helenus-migrate', '--state', tmp_path / state, *words, cassandra.host,
-                   f'{node.host}:{node.port}', status=status)
+        return run('helenus-migrate', '--state', tmp_path / state, '--allow-changed-expiry', *words,
+                   cassandra.host, f'{node.host}:{node.port}', status=status)
 
     def rows(server):
         found = server.query('SELECT k, v, l, s, m, f FROM me.t').rows

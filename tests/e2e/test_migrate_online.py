@@ -144,7 +144,7 @@ def test_move_without_downtime(cassandra, make_node, tmp_path, monkeypatch, to_b
         cassandra.run('nodetool', 'snapshot', '-t', 'counters', '-kt', 'shop.n')
         migrate(node, cassandra.data, '--tag', 'counters')
 
-    run('helenus-migrate', '--verify', *ends)
+    run('helenus-migrate', '--verify', '--allow-changed-expiry', *ends)
     target = node.connect()
     for query in ROWS, 'SELECT * FROM shop.n':
         assert target.query(query).rows == source.query(query).rows != []

@@ -48,12 +48,13 @@ def snapshot(files, version, table):
 
 @pytest.mark.slow
 def test_snapshots_of_three_nodes(node, files):
-    assert 'do not record its replication' in migrate(node, files, status=1)
+    assert 'do not record its replication' in migrate(node, files, '--schema-only', status=1)
     migrate(node, files, '--schema-only', '--replication', ONE)
     assert not node.connect().query('SELECT * FROM counted.n').rows
-    said = migrate(node, files)
     # The three nodes were clusters of their own.
-    assert re.fullmatch(r'warning: the files of counted.n come from tables with different ids .*\n'
+    assert '--allow-reappearing-rows' in migrate(node, files, status=1)
+    said = migrate(node, files, '--allow-reappearing-rows')
+    assert re.fullmatch(r'the files of counted.n come from tables with different ids .*\n'
                         r'\d+ rows in .* s; (\d+) of \1 SSTables are at TO\n', said)
     node.kill()
     node.start()
@@ -68,7 +69,7 @@ def test_rows_reach_all_replicas(make_cluster, files):
     three = "{'class': 'NetworkTopologyStrategy', 'dc1': 3}"
     late = snapshot(files, 'da', 'n').rename(files.with_name('late'))
     run('helenus-migrate', '--sstables', files, f'{first}:{cluster.port}', '--replication', three,
-        'oa', 'counted')
+        'oa', 'counted', '--allow-reappearing-rows')
     run('nodetool', '-h', first, 'import', 'counted', 'n', late)
     cluster.kill(*cluster.nodes[:-1])
     connection = cluster.wire(last)
@@ -190,6 +191,17 @@ def medusa_backup(files, version, root, name, differential):
     return data
 
 
+def test_cdc_is_left_out_only_on_request(node, tmp_path):
+    directory = tmp_path / 'ks/t'
+    write.write(directory, 1, one_row(1))
+    (directory / 'schema.cql').write_text(
+        "CREATE TABLE ks.t (k int, c int, v blob, PRIMARY KEY (k, c)) WITH comment = ''\n"
+        '    AND cdc = true\n    AND gc_grace_seconds = 5000;')
+    assert 'cdc cannot be copied' in migrate(node, directory, '--replication', ONE, status=1)
+    migrate(node, directory, '--leave-out')
+    assert 'cdc = true' not in str(node.connect().query('DESCRIBE TABLE ks.t').rows)
+
+
 @pytest.mark.slow
 def test_backups_of_medusa(node, files, tmp_path):
     root = tmp_path / 'bucket'
@@ -204,7 +216,8 @@ def test_backups_of_medusa(node, files, tmp_path):
     assert 'choose with --tag: monday, tuesday' in migrate(node, root, status=1)
     assert 'no files with the tag sunday' in migrate(node, root, '--tag', 'monday,sunday', status=1)
     assert 'the backup is not complete' in migrate(node, root, '--tag', 'tuesday', status=1)
-    said = migrate(node, root, '--tag', 'monday', 'nb', 'counted')
+    said = migrate(node, root, '--tag', 'monday', 'nb', 'counted', '--allow-unmasked-values',
+                   '--allow-reappearing-rows')
     assert 'the table has no such column: gone' in said
     # Medusa's schema does not tell that a column was dropped before it was added again.
     compare(node.connect(), files, r'nb\.(?!dropped).*|counted\.n')

@@ -233,13 +233,15 @@ def test_dropped_and_recreated_tables(node, tmp_path):
     for k, table in enumerate((OLD, NEW), 3):
         sstable(keyspace / table / 'backups', k)
         sstable(keyspace / table / 'snapshots/move', k + 2)
-    said = migrate(node, keyspace, '--tag', 'live,backups')
+    assert 'could reappear' in migrate(node, keyspace, '--tag', 'live,backups', status=1)
+    said = migrate(node, keyspace, '--tag', 'live,backups', '--allow-reappearing-rows')
     assert f'{OLD}: skipped: its table was dropped' in said and 'the table was truncated' in said
     assert take_keys(c) == [2, 4]
     assert f'has both {NEW} and {OLD}' in migrate(node, keyspace, '--tag', 'move', status=1)
     shutil.rmtree(keyspace / NEW)
     assert 'has the snapshot of a DROP' in migrate(node, keyspace, '--tag', 'live', status=1)
-    assert 'a table that was dropped' in migrate(node, keyspace, '--tag', 'move')
+    assert 'a table that was dropped' in migrate(node, keyspace, '--tag', 'move', status=1)
+    migrate(node, keyspace, '--tag', 'move', '--allow-reappearing-rows')
     assert take_keys(c) == [5]
 
 
@@ -269,9 +271,10 @@ def test_refresh_among_directories_of_other_ids(node):
                                    ('download',)])
 def test_real_backups(node, recorded, words):
     """The first node still has rows that were deleted after it had given up their ranges."""
-    said = migrate(node, recorded / words[0], *words[1:], '--replication', ONE)
+    words = recorded / words[0], *words[1:], '--replication', ONE
+    assert 'does not record column masks' in migrate(node, *words, status=1)
+    said = migrate(node, *words, '--allow-unmasked-values')
     assert re.search(r'127\.0\.0\.1/.*/orders-.*: skipped \d+ partitions of token ranges', said)
-    assert said.count('warning') == 1 and 'does not record column masks' in said
     compare(node.connect(), recorded, r'shop\.orders')
 
 
@@ -285,7 +288,8 @@ def test_incomplete_backups(node, recorded, words, first, second, meta):
         away = path.rename(recorded / 'away')
         if instead:
             path.write_text(instead)
-        said = migrate(node, root, *words[1:], '--replication', ONE, status=status)
+        said = migrate(node, root, *words[1:], '--replication', ONE, '--allow-unmasked-values',
+                       '--allow-reappearing-rows', status=status)
         away.rename(path)
         return said
     [orders] = (root / first).glob('shop/orders-*')
@@ -360,8 +364,10 @@ def test_what_a_backup_does_not_tell(node, tmp_path):
     elsewhere = {'class': 'NetworkTopologyStrategy', 'other': '3'}
     said = migrate(node, download(tmp_path / 'a', 'n0', tokenmap, elsewhere, one_row(1)), status=1)
     assert 'keyspace ks has its replicas in other datacenters' in said and take_keys(c) == []
-    said = migrate(node, download(tmp_path / 'b', 'alias', tokenmap, ONE, one_row(1)))
-    assert 'does not list its node' in said and take_keys(c) == [1]
+    said = migrate(node, download(tmp_path / 'b', 'alias', tokenmap, ONE, one_row(1)), status=1)
+    assert 'does not list its node' in said and take_keys(c) == []
+    migrate(node, tmp_path / 'b', '--allow-reappearing-rows')
+    assert take_keys(c) == [1]
     (tmp_path / 'a/tokenmap.json').unlink()
     assert 'tokenmap.json: it is missing' in migrate(node, tmp_path / 'a', status=1)
     assert take_keys(c) == [1]

@@ -53,7 +53,10 @@ struct diff {
     struct bytes baseline;
     bool is_undecided; /* there are no changes then */
     bool keeps;        /* a difference stays, because it is a change at TO */
-    bool overrides;    /* a change at TO is replaced */
+    /* FROM's row has no permanent value. It then lives as long as its key, whose TTL no CQL server
+     * reports, so a copy may expire at another time. */
+    bool has_unknown_expiry;
+    bool overrides; /* a change at TO is replaced */
     /* NULL, or where the differing or undecided columns are named: " a is older," */
     struct buf *text;
 };

@@ -308,6 +308,9 @@ static void compare(struct pair p, enum column_kind kind)
     if (!x.has_cells[FROM] && !x.has_cells[TO] &&
         (kind == COLUMN_STATIC || (x.has_expired && !p.to)))
         return;
+    /* The rows of a compact table have no life apart from their values. */
+    p.out->has_unknown_expiry = kind == COLUMN_REGULAR && p.from && !x.has_lasting &&
+                                !(p.t->is_compact && (x.has_cells[FROM] || x.has_expired));
     compare_row(&x);
     if (p.rules->verifies)
         name_differences(&x);

@@ -156,6 +156,10 @@ static err_t search(struct search *s, struct fail *fail)
     keep_chosen_places(s);
     TRY(search_read_medusa(s, fail));
     TRY(search_read_directories(s, fail));
+    if (s->has_risks && !o->allow_reappearing_rows && !o->schema_only)
+        return fail_set(fail, ERR_INVALID,
+                        "nothing is imported, because deleted rows could reappear. Remove those "
+                        "files, or accept that with --allow-reappearing-rows");
     search_complete_types(s);
     struct found_table **tables = (void *)s->tables.p;
     for (uint32_t k = 0; k < o->keyspaces_count; k++) {

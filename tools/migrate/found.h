@@ -49,6 +49,7 @@ struct found {
     /* Files that are missing, directories that cannot be read and the like: each has been named on
      * standard error. */
     uint32_t problems;
+    bool lacks_masks; /* the statements are Medusa's, which does not record them */
 };
 
 /* Looks below an absolute path for what the options ask for: tags and keyspaces, never Cassandra's

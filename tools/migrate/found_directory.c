@@ -69,7 +69,7 @@ static err_t check_table(struct search *s, const struct place *p, bool *is_dropp
     if (p->kind == PLACE_SNAPSHOT) {
         if (!bytes_starts_with(p->tag, bytes_str("dropped-")) &&
             live_has_snapshot(path, "dropped-"))
-            say("warning: %s: this is a snapshot of a table that was dropped", p->path);
+            search_risk(s, "%s: this is a snapshot of a table that was dropped", p->path);
         return OK;
     }
     if (p->table_path.n > strlen(s->directory))
@@ -77,9 +77,10 @@ static err_t check_table(struct search *s, const struct place *p, bool *is_dropp
     if (*is_dropped)
         say("%s: skipped: its table was dropped", p->path);
     else if (p->kind == PLACE_INCREMENTAL && live_has_snapshot(path, "truncated-"))
-        say("warning: %s: the table was truncated, and older backups will restore the truncated "
-            "rows",
-            p->path);
+        search_risk(s,
+                    "%s: the table was truncated, and older backups will restore the truncated "
+                    "rows",
+                    p->path);
     return OK;
 }
 

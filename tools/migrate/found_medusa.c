@@ -11,7 +11,6 @@
 #include "tools/migrate/found_priv.h"
 
 #include "tools/migrate/create.h"
-#include "tools/migrate/say.h"
 #include "tools/migrate/tokenmap.h"
 
 #include <fcntl.h>
@@ -121,9 +120,10 @@ static void count_node(struct backup *b, struct datacenter *dc)
     const char *path = b->place->path;
     if (!b->is_in_map) {
         dc->strangers++;
-        say("warning: %s: tokenmap.json does not list its node, so rows of ranges that the node no "
-            "longer owned are imported too",
-            path);
+        search_risk(b->search,
+                    "%s: tokenmap.json does not list its node, so rows of ranges that the node no "
+                    "longer owned would be imported too",
+                    path);
         return;
     }
     const char *name = b->map.names[b->node];
@@ -133,8 +133,9 @@ static void count_node(struct backup *b, struct datacenter *dc)
                        "its tokenmap.json lists different nodes than that of another backup of its "
                        "datacenter: they are not backups of the same ring");
     else if (dc->backups[node])
-        say("warning: %s and %s are both backups of the node %s; both are imported",
-            dc->backups[node], path, name);
+        search_risk(b->search,
+                    "%s and %s are both backups of the node %s, so the older may have deleted rows",
+                    dc->backups[node], path, name);
     if (node < dc->map.nodes_count)
         dc->backups[node] = path;
 }
@@ -225,8 +226,7 @@ static void read_schema(struct backup *b)
     size_t count = schema_file_read(text, b->all->has_schema ? &b->arena : s->arena, &all);
     if (!b->all->has_schema) {
         search_add_statements(s, all, count);
-        say("warning: Medusa's schema does not record column masks, so the tables that are made "
-            "from it have none: add them with ALTER TABLE before clients connect");
+        s->out->lacks_masks = true;
     }
     b->all->has_schema = true;
     for (size_t i = 0; i < count; i++) {
@@ -284,8 +284,9 @@ static err_t read_entry(struct backup *b, const json_t *entry, struct fail *fail
     const char *directory = search_join(s, search_join(s, b->data, keyspace), name);
     t->may_lack_columns = true;
     if (b->tables.count && !map_get(&b->tables, key_of_table(b, t->keyspace, t->name)))
-        say("warning: %s: the backup's schema does not have this table; it may have been dropped",
-            directory);
+        search_risk(b->search,
+                    "%s: the backup's schema does not have this table; it may have been dropped",
+                    directory);
     TRY(search_note_directory(s, t, bytes_str(directory), fail));
     read_objects(b, t, directory, objects);
     return OK;

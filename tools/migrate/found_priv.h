@@ -30,6 +30,7 @@ struct search {
     const char *directory; /* the one that the user named */
     struct arena *arena;
     struct found *out;
+    bool has_risks; /* see search_risk() */
     struct buf places, files, tables, statements;
     struct map seen;        /* directories and files, by device and inode */
     struct map by_name;     /* "keyspace.table": its struct found_table */
@@ -49,6 +50,8 @@ bool is_cql_name(struct bytes name);
 const char *search_join(struct search *s, const char *directory, const char *name);
 /* Tells the user what is missing or damaged. The run goes on, and ends with status 1. */
 void search_problem(struct search *s, const char *path, const char *what);
+/* Tells the user why deleted rows may reappear. The run then needs --allow-reappearing-rows. */
+void search_risk(struct search *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* True only the first time for a file or directory, by whatever links it is reached. */
 bool search_is_new(struct search *s, const struct stat *st);
 bool search_wants(const struct search *s, struct bytes keyspace);

@@ -48,6 +48,15 @@ void search_problem(struct search *s, const char *path, const char *what)
     say("%s: %s", path, what);
 }
 
+void search_risk(struct search *s, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    say_to(stderr, format, args);
+    va_end(args);
+    s->has_risks = true;
+}
+
 bool search_is_new(struct search *s, const struct stat *st)
 {
     uint64_t id[2] = {st->st_dev, st->st_ino};
@@ -120,9 +129,10 @@ err_t search_note_directory(struct search *s, struct found_table *t, struct byte
     if (bytes_is_null(t->directory))
         t->directory = bytes_str(own);
     if (!bytes_equal(t->directory, name) && !t->has_several_ids) {
-        say("warning: the files of %.*s.%.*s come from tables with different ids (%.*s, %s): from "
-            "several clusters, or from before and after a DROP",
-            BYTES_FMT(t->keyspace), BYTES_FMT(t->name), BYTES_FMT(t->directory), own);
+        search_risk(s,
+                    "the files of %.*s.%.*s come from tables with different ids (%.*s, %s): from "
+                    "several clusters, or from before and after a DROP",
+                    BYTES_FMT(t->keyspace), BYTES_FMT(t->name), BYTES_FMT(t->directory), own);
         t->has_several_ids = true;
     }
     return OK;

@@ -87,6 +87,8 @@ static err_t take_hosts(struct migrate_options *o, struct fail *fail)
     TRY(check_export_options(o, fail));
     if (o->allow_reappearing_rows && !o->sstables)
         return fail_set(fail, ERR_CONFIG, "--allow-reappearing-rows needs --sstables");
+    if (o->allow_changed_expiry && reads_files)
+        return fail_set(fail, ERR_CONFIG, "--allow-changed-expiry is for a copy between servers");
     if ((o->sstables || o->schema_only) && (o->verify || o->mirror))
         return fail_set(fail, ERR_CONFIG, "%s compares two servers and cannot be used with %s",
                         o->verify ? "--verify" : "--mirror",

@@ -16,7 +16,7 @@ struct migrate_options {
     struct arguments both;         /* what was given for both servers; login has it too */
 
     bool verify, schema_only, leave_out, mirror;
-    bool allow_reappearing_rows, allow_unmasked_values;
+    bool allow_reappearing_rows, allow_unmasked_values, allow_changed_expiry;
     const char *sstables, *tag, *replication, *state, *consistency; /* NULL: not given */
     const char *dynamodb_export, *describe_table, *table;
     bool overwrite, allow_expiry;

@@ -64,6 +64,7 @@ void run_reached(struct run *r, struct job *job, uint32_t range, int64_t token,
         job->done += token == (r->revisits ? job->resumed_at[range] : state_range_last(range));
     }
     r->totals.left += totals->left;
+    r->totals.doubtful += totals->doubtful;
     r->totals.rows += totals->rows;
     r->totals.written += totals->written;
     r->totals.extra += totals->extra;
@@ -403,8 +404,14 @@ static int finish(struct run *r, const struct state *state)
     save_state(r, state);
     if (r->failure[0])
         say("helenus-migrate: %s", r->failure);
+    if (t->doubtful)
+        say("helenus-migrate: %llu rows %s, because they have no value without a TTL, and FROM "
+            "does not report when such a row expires. Import SSTables, or accept that with "
+            "--allow-changed-expiry",
+            (unsigned long long)t->doubtful,
+            r->options->verify ? "could not be fully compared" : "were not copied");
     if (r->options->verify)
-        return r->stop || t->written || t->extra || t->newer;
+        return r->stop || t->doubtful || t->written || t->extra || t->newer;
     if (t->left)
         say("helenus-migrate: %llu rows could not be copied, and are listed on standard output. "
             "Correct them at TO%s",
@@ -413,7 +420,7 @@ static int finish(struct run *r, const struct state *state)
     refusals_say(r, "rows");
     if (r->stop)
         fprintf(stderr, "the copy is incomplete: run the same command again to resume it\n");
-    return r->stop || t->left || r->refusals.count;
+    return r->stop || t->left || t->doubtful || r->refusals.count;
 }
 
 static err_t prepare(struct run *r, struct schema *s, struct state *state, struct fail *fail)

@@ -27,11 +27,12 @@ struct job {
 };
 
 struct totals {
-    uint64_t rows;    /* read at FROM */
-    uint64_t written; /* rows that were missing at TO or older */
-    uint64_t extra;   /* where TO has what FROM has not */
-    uint64_t newer;   /* where TO has something later, which stays */
-    uint64_t left;    /* rows that were listed because they could not be copied */
+    uint64_t rows;     /* read at FROM */
+    uint64_t written;  /* rows that were missing at TO or older */
+    uint64_t extra;    /* where TO has what FROM has not */
+    uint64_t newer;    /* where TO has something later, which stays */
+    uint64_t left;     /* rows that were listed because they could not be copied */
+    uint64_t doubtful; /* rows whose expiry is unknown, which are not copied */
 };
 
 struct run {

@@ -40,9 +40,8 @@ void schema_refuse_rows(struct schema *s, struct bytes keyspace, struct bytes na
 err_t schema_check_refused(const struct schema *s, struct fail *fail)
 {
     if (s->refused && !s->options->leave_out && !s->options->verify)
-        return fail_set(
-            fail, ERR_INVALID,
-            "TO does not support this, so no row is copied; --leave-out copies the rest");
+        return fail_set(fail, ERR_INVALID,
+                        "no row is copied because of this; --leave-out copies the rest");
     return OK;
 }
 
@@ -167,6 +166,18 @@ err_t schema_find_keyspaces(struct schema *s, struct fail *fail)
                : fail_set(
                      fail, ERR_NOT_FOUND,
                      "FROM has only system keyspaces; the source must be named before the target");
+}
+
+err_t schema_has_table(struct schema *s, struct bytes keyspace, struct bytes name, bool *out,
+                       struct fail *fail)
+{
+    struct response r;
+    TRY(schema_ask(s, TO, &r, fail,
+                   "SELECT id FROM system_schema.tables WHERE keyspace_name = '%.*s' AND "
+                   "table_name = '%.*s'",
+                   BYTES_FMT(keyspace), BYTES_FMT(name)));
+    *out = r.rows_count > 0;
+    return OK;
 }
 
 /* --- tables ----------------------------------------------------------------------------------- */
@@ -375,7 +386,6 @@ static bool is_frozen_collection(struct bytes type)
 static err_t learn_times(struct schema *s, enum side side, struct table *t, struct response *out,
                          struct fail *fail)
 {
-    static const char *const lacking[] = {"elements", "elements and frozen collections"};
     err_t err = prepare_select(s, side, t, out, fail);
     for (size_t step = 0; step < 2 && err == ERR_INVALID; step++) {
         for (struct column *c = t->columns + t->keys_count; c < t->columns + t->count; c++)
@@ -383,10 +393,6 @@ static err_t learn_times(struct schema *s, enum side side, struct table *t, stru
                                 (c->multicell || (step == 1 && is_frozen_collection(c->type_text)));
         table_arrange(t);
         err = prepare_select(s, side, t, out, fail);
-        if (err == OK && side == FROM)
-            say("%.*s.%.*s: FROM does not report the write times and TTLs of %s: they get the "
-                "time of the first run or of the last one with --mirror, and no TTL",
-                BYTES_FMT(t->keyspace), BYTES_FMT(t->name), lacking[step]);
     }
     return err;
 }
@@ -502,6 +508,27 @@ static err_t holds_items(struct schema *s, const struct table *t, bool *out, str
     return OK;
 }
 
+/* Refuses a table whose schema shows that FROM cannot tell when its data expires. Such rows of
+ * other tables are found when they are read. */
+static err_t check_expiry(const struct schema *s, const struct table *t, struct fail *fail)
+{
+    const struct migrate_options *o = s->options;
+    const char *what = NULL;
+    if (!o->verify && t->count == t->keys_count)
+        what = "its rows, which have only a key";
+    else if (!o->verify && t->default_ttl_s && !t->is_compact)
+        what = "the keys of its rows, which may outlive their values";
+    for (const struct column *c = t->columns; c < t->columns + t->count; c++)
+        if (c->timeless[FROM])
+            what = "its collections";
+    if (what == NULL || o->allow_changed_expiry || o->schema_only)
+        return OK;
+    return fail_set(fail, ERR_INVALID,
+                    "FROM does not report the TTL of %s, so the copy may expire at another time. "
+                    "Import SSTables, or accept that with --allow-changed-expiry",
+                    what);
+}
+
 static err_t find_table(struct schema *s, struct table *from, struct fail *fail)
 {
     struct response r;
@@ -544,6 +571,8 @@ static err_t find_table(struct schema *s, struct table *from, struct fail *fail)
         return OK;
     struct fail why = {.arena = s->arena};
     err_t err = learn_types(s, from, &why);
+    if (err == OK)
+        err = check_expiry(s, from, &why);
     if (err == ERR_LOST || err == ERR_CLIENT_TIMEOUT)
         return fail_set(fail, err, "%.*s", BYTES_FMT(why.message));
     if (err != OK) {

@@ -16,10 +16,53 @@ static struct bytes without_legacy_options(struct schema *s, struct bytes statem
     return statement;
 }
 
+/* Returns the value of a table's option cdc, as DESCRIBE prints it, or null. */
+static struct bytes cdc_of(struct bytes statement)
+{
+    static const char option[] = "AND cdc = ";
+    const uint8_t *at = memmem(statement.p, statement.n, option, strlen(option));
+    struct bytes rest =
+        at ? bytes_skip(statement, (size_t)(at - statement.p) + strlen(option)) : bytes_str("");
+    const uint8_t *end =
+        bytes_starts_with(rest, bytes_str("{")) ? memchr(rest.p, '}', rest.n) : NULL;
+    return end ? bytes_of(rest.p, (size_t)(end - rest.p) + 1)
+           : bytes_starts_with(rest, bytes_str("true")) ? bytes_str("true")
+                                                        : BYTES_NULL;
+}
+
+/* Helenus has nothing for Cassandra's cdc = true. A table with a change log takes old write times
+ * only from SSTables. Sets the statement to null if the table must not be created without it. */
+static err_t leave_out_cdc(struct schema *s, struct bytes keyspace, struct bytes name,
+                           struct bytes *statement, struct fail *fail)
+{
+    struct bytes value = cdc_of(*statement);
+    bool is_flag = bytes_equal_str(value, "true"), exists;
+    if (bytes_is_null(value) || (!is_flag && s->options->sstables))
+        return OK;
+    TRY(schema_has_table(s, keyspace, name, &exists, fail));
+    create_without_property(*statement, bytes_str("cdc"), s->arena, statement);
+    if (exists || !memmem(value.p, value.n, "true", strlen("true")))
+        return OK;
+    value = is_flag ? bytes_str("{'enabled': true}") : value;
+    schema_refuse(s, "table", keyspace, name,
+                  arena_printf(s->arena,
+                               "its option cdc cannot be copied. After the last run, turn a change "
+                               "log on at TO: ALTER TABLE ... WITH cdc = %.*s",
+                               BYTES_FMT(value)));
+    if (!s->options->leave_out)
+        *statement = BYTES_NULL;
+    return OK;
+}
+
 err_t schema_create(struct schema *s, const char *what, struct bytes keyspace, struct bytes name,
                     struct bytes statement, struct fail *fail)
 {
     struct buf text = buf_in(s->arena);
+    if (strcmp(what, "table") == 0) {
+        TRY(leave_out_cdc(s, keyspace, name, &statement, fail));
+        if (bytes_is_null(statement))
+            return OK;
+    }
     if (!create_if_not_exists(without_legacy_options(s, statement), &text)) {
         schema_refuse(s, what, keyspace, name, bytes_str("FROM has no statement that creates it"));
         return OK;
@@ -39,23 +82,6 @@ err_t schema_create(struct schema *s, const char *what, struct bytes keyspace, s
             !create_without_property(now, property, s->arena, &now))
             return OK;
     }
-}
-
-/* A table that logs its changes takes no writes with old times: it is made without its log. */
-static struct bytes without_log(struct schema *s, struct bytes keyspace, struct bytes name,
-                                struct bytes statement)
-{
-    static const char option[] = "AND cdc = {";
-    const uint8_t *at = memmem(statement.p, statement.n, option, strlen(option)),
-                  *end = at ? memchr(at, '}', (size_t)(statement.p + statement.n - at)) : NULL;
-    if (end == NULL)
-        return statement;
-    fprintf(stderr,
-            "table %.*s.%.*s: its change log is not copied. After the last run, run this at TO: "
-            "ALTER TABLE ... WITH %.*s\n",
-            BYTES_FMT(keyspace), BYTES_FMT(name), (int)(end - at - 3), (const char *)at + 4);
-    create_without_property(statement, bytes_str("cdc"), s->arena, &statement);
-    return statement;
 }
 
 /* As schema_describe(), but uses DESCRIBE if FROM has it. */
@@ -94,8 +120,6 @@ static err_t copy_statement(struct schema *s, struct made m, struct fail *fail)
     if (is_table && bytes_starts_with(m.statement, bytes_str("/*")) &&
         schema_file_read(m.statement, s->arena, &uncovered) == 1)
         m.statement = uncovered->statement;
-    if (is_table)
-        m.statement = without_log(s, m.keyspace, m.name, m.statement);
     return schema_create(s, m.what, m.keyspace, is_keyspace ? BYTES_NULL : m.name, m.statement,
                          fail);
 }

@@ -145,10 +145,30 @@ static err_t find_at_to(struct schema *s, const struct found *f, struct found_ta
     return OK;
 }
 
+/* A table that exists has the masks that the user has given it. */
+static err_t check_unknown_masks(struct schema *s, const struct found *f, struct fail *fail)
+{
+    if (!f->lacks_masks || s->options->allow_unmasked_values)
+        return OK;
+    for (const struct made *m = f->statements; m && m < f->statements + f->statements_count; m++) {
+        bool is_fine = m->kind != MADE_TABLE;
+        if (!is_fine)
+            TRY(schema_has_table(s, m->keyspace, m->name, &is_fine, fail));
+        if (!is_fine)
+            return fail_set(fail, ERR_INVALID,
+                            "Medusa's schema does not record column masks, so %.*s.%.*s would have "
+                            "none. Create the tables with their masks first, or give "
+                            "--allow-unmasked-values if the source has none",
+                            BYTES_FMT(m->keyspace), BYTES_FMT(m->name));
+    }
+    return OK;
+}
+
 err_t schema_make_found(struct schema *s, const struct found *f, struct fail *fail)
 {
     find_keyspaces(s, f);
     TRY(replicas_check(s, fail));
+    TRY(check_unknown_masks(s, f, fail));
     TRY(make_all(s, f, fail));
     for (size_t i = 0; i < f->tables_count; i++)
         TRY(find_at_to(s, f, f->tables[i], fail));

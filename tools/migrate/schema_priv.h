@@ -29,5 +29,8 @@ err_t schema_check_masked(struct schema *s, const struct table *to, struct bytes
  * created without them. */
 err_t schema_create(struct schema *s, const char *what, struct bytes keyspace, struct bytes name,
                     struct bytes statement, struct fail *fail) MUST_USE;
+/* Sets *out to whether TO has the table. */
+err_t schema_has_table(struct schema *s, struct bytes keyspace, struct bytes name, bool *out,
+                       struct fail *fail) MUST_USE;
 
 #endif

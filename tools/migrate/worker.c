@@ -257,6 +257,10 @@ static err_t settle(struct worker *w, const struct bytes *from, const struct byt
     if (!r.verifies)
         TRY(baseline_get(&w->baseline, key, &r.baseline, fail));
     (statics ? diff_statics : diff_row)(w->job->table, &r, from, to, &d);
+    if (d.has_unknown_expiry && !w->run->options->allow_changed_expiry) {
+        w->totals.doubtful++;
+        d = r.verifies ? d : (struct diff){.baseline = r.baseline};
+    }
     report(w, &r, &d, from ? from : to, statics);
     if (r.verifies)
         return OK;
