@@ -33,7 +33,7 @@ static err_t need_keys(struct admin_request *r, struct fail *fail)
 
 err_t admin_authorize(struct admin_request *r, struct fail *fail)
 {
-    if (r->caller.role == ROLE_NOBODY)
+    if (r->caller.role == ROLE_NOBODY || r->caller.is_node)
         return OK;
     const struct execute_access *rules = &r->admin->node->access;
     const struct access *a = control_view(r->admin->control)->access;

@@ -32,6 +32,7 @@ struct relay {
     struct buf text;
     struct target *targets;
     uint32_t targets_count, sent_count, done_count;
+    size_t unasked_count; /* members that are no targets because of an obstacle */
     json_t *sum, *missing;
 };
 
@@ -58,7 +59,10 @@ static void ask_next(struct admin_request *r)
 {
     struct admin *a = r->admin;
     struct relay *x = r->relay;
-    if (x->sent_count == x->targets_count || a->is_stopping)
+    for (; a->is_stopping && x->sent_count < x->targets_count; x->sent_count++)
+        note_missing(x, x->targets[x->sent_count].address,
+                     "it was not asked, because this node is stopping");
+    if (x->sent_count == x->targets_count)
         return;
     struct target *t = &x->targets[x->sent_count++];
     buf_put_bytes(&t->message.request, buf_bytes(&x->text));
@@ -82,6 +86,7 @@ struct admin_request *relay_take_reply(struct message_bytes *m)
     struct relay *x = t->request->relay;
     json_t *answer = parse(&m->reply);
     const char *error = m->head.err == ERR_TIMED_OUT ? "it has not answered in time"
+                        : m->head.err == ERR_INVALID ? "its release does not have this command"
                         : m->head.err != OK          ? err_text(m->head.err)
                         : !json_is_object(answer)    ? "its answer is malformed"
                                                      : text_at(answer, "error");
@@ -101,20 +106,29 @@ struct admin_request *relay_take_reply(struct message_bytes *m)
     return t->request;
 }
 
-static void refuse_incomplete(struct admin_request *r, const struct relay *x)
+/* The nodes that were not asked are the first of the missing ones. */
+const char *relay_failures(struct admin_request *r, bool only_asked)
 {
-    size_t count = json_array_size(x->missing);
+    const struct relay *x = r->relay;
+    size_t first = only_asked ? x->unasked_count : 0, count = json_array_size(x->missing) - first;
     struct buf text = buf_in(&r->arena);
-    buf_printf(&text, "the command has succeeded on %u of %zu nodes", x->done_count,
-               x->done_count + count);
     for (size_t i = 0; i < count && i < FAILURES_SHOWN; i++) {
-        const json_t *node = json_array_get(x->missing, i);
+        const json_t *node = json_array_get(x->missing, first + i);
         const char *address = text_at(node, "address");
-        buf_printf(&text, "; %s: %s", address ? address : "?", text_at(node, "error"));
+        buf_printf(&text, "%s%s: %s", i ? "; " : "", address ? address : "?",
+                   text_at(node, "error"));
     }
     if (count > FAILURES_SHOWN)
         buf_printf(&text, "; and %zu more", count - FAILURES_SHOWN);
-    admin_refuse_err(r, ERR_UNAVAILABLE, buf_bytes(&text));
+    return count ? arena_cstr(&r->arena, buf_bytes(&text)) : NULL;
+}
+
+static void refuse_incomplete(struct admin_request *r, const struct relay *x)
+{
+    admin_refuse_err(r, ERR_UNAVAILABLE,
+                     arena_printf(&r->arena, "the command has succeeded on %u of %zu nodes; %s",
+                                  x->done_count, x->done_count + json_array_size(x->missing),
+                                  relay_failures(r, false)));
 }
 
 static void finish(struct admin_request *r)
@@ -122,8 +136,6 @@ static void finish(struct admin_request *r)
     struct relay *x = r->relay;
     if (x->targets_count + json_array_size(x->missing) == 0)
         return admin_refuse(r, 400, RELAY_ARGUMENT ": \"all\" or a member's host ID is expected");
-    for (uint32_t i = x->sent_count; i < x->targets_count; i++)
-        note_missing(x, x->targets[i].address, "it was not asked, because this node is stopping");
     if (r->method == ADMIN_METHOD_POST && json_array_size(x->missing))
         return refuse_incomplete(r, x);
     json_object_set_new(x->sum, "nodes_count", json_integer(x->done_count));
@@ -177,15 +189,16 @@ static void ask(struct admin_request *r, const struct admin_command *command, js
                         .text = buf_in(&r->arena),
                         .sum = json_object(),
                         .missing = json_array()};
-    json_t *request = json_pack("{s:s,s:o,s:o}", "command", command->name, "args", args, "user",
-                                json_of_text(r->caller.name));
+    json_t *request = json_pack("{s:s,s:o,s:o,s:I}", "command", command->name, "args", args, "user",
+                                json_of_text(r->caller.name), "role", (json_int_t)r->caller.role);
     json_put(&x->text, request, JSON_COMPACT);
     json_decref(request);
     add_targets(r, run_on);
+    x->unasked_count = json_array_size(x->missing);
     r->then = then;
     for (int i = 0; i < NODES_AT_ONCE; i++)
         ask_next(r);
-    if (x->sent_count == 0)
+    if (x->sent_count == 0 || r->admin->is_stopping)
         then(r);
 }
 
@@ -247,6 +260,8 @@ void relay_serve(struct admin *a, struct message_bytes *m)
                                           .is_node = true,
                                           .address = m->from_address,
                                           .name = arena_dup(&r->arena, bytes_str(user))};
+        if (command->is_internal)
+            r->caller.role = (uint32_t)number_at(request, "role");
         r->done = served;
         r->ctx = m;
         admin_begin(r, a->now, bytes_str(name));

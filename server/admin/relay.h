@@ -1,16 +1,17 @@
 /* Runs a command of the admin interface on other nodes, and combines their answers. This is how the
- * repair console and `nodetool autorepair --cluster` reach the whole cluster.
+ * repair console and nodetool's commands for the whole cluster reach all nodes.
  *
  * A request asks for it with the argument run_on, which is "all" or a host ID. The command's row in
  * routes.def must allow that. The node that gets the request checks the permissions; the others
- * trust it, as they do for a write. Each node logs the command under the user's name.
+ * trust it, as they do for a write. Each node logs the command under the user's name. An internal
+ * command also gets the user's role, to check permissions on what only its node knows.
  *
  * The answer has "nodes_count", the number of nodes that ran the command. A GET lists the others in
  * "missing": [{"address", "error"}]. A POST fails with 503 unless all have run it, and is not
  * undone on those that have.
  *
- * The request of a VERB_RELAY is the JSON {"command", "args", "user"}, and its reply is the JSON
- * that an HTTP client would get. */
+ * The request of a VERB_RELAY is the JSON {"command", "args", "user", "role"}, and its reply is the
+ * JSON that an HTTP client would get. */
 #ifndef SERVER_ADMIN_RELAY_H
 #define SERVER_ADMIN_RELAY_H
 
@@ -31,6 +32,9 @@ void relay_ask(struct admin_request *r, const char *command, enum relay_scope sc
 const json_t *relay_sum(const struct admin_request *r);
 /* True if every node that was meant has run the command. */
 bool relay_is_complete(const struct admin_request *r);
+/* Returns the nodes that have not run it, with their reasons, in the request's arena. It returns
+ * NULL if there are none. With only_asked, those that are down or out of reach do not count. */
+const char *relay_failures(struct admin_request *r, bool only_asked);
 /* x may be NULL. */
 void relay_free(struct relay *x);
 /* Takes a node's reply, and returns the request that has waited for it. */

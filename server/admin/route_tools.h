@@ -72,6 +72,8 @@ void events_merge(json_t *sum, json_t *answer);
 void forcecompact_merge(json_t *sum, json_t *answer);
 /* Keeps the first obstacle. */
 void cankeep_merge(json_t *sum, json_t *answer);
+/* In server/backup/commands/route_restoresnapshot.c. */
+void restorepart_merge(json_t *sum, json_t *answer);
 /* Answers with what the shard that was asked says. In route_auto.c. */
 void pass_on(struct admin_request *r);
 /* Returns {"p50", "p75", "p95", "p98", "p99", "min", "max", "count"}, all but the last in µs. In

@@ -148,7 +148,8 @@ static json_t *shown_value(struct admin_request *r, json_t *value, bool is_in_ke
 
 json_t *table_names_show(struct admin_request *r, json_t *answer)
 {
-    if (!r->caller.is_client || r->command == NULL || r->command->needs_only_control ||
+    if (!r->caller.is_client || r->command == NULL || r->command->is_internal ||
+        r->command->needs_only_control ||
         !((schema_of(r)->marks & SCHEMA_HAS_ITEMS) || json_object_get(r->args, GIVEN)))
         return answer;
     struct buf scratch = buf_in(&r->arena);

@@ -103,14 +103,13 @@ def test_a_copy_is_protected_as_its_original_is_now(shop):
     shop.cql('CREATE TABLE shop.plain (id int PRIMARY KEY, card text)')
     assert 'card of shop.plain has no mask' in shop.run(*shop.into('shop.plain'), status=1)
     shop.cql('CREATE TABLE shop.narrow (id int PRIMARY KEY)')
-    assert 'card of shop.narrow does not exist' in shop.run(*shop.into('shop.narrow'), status=2)
-    assert 'the result is incomplete' in shop.log()
+    assert 'card of shop.narrow does not exist' in shop.run(*shop.into('shop.narrow'), status=1)
 
     # Another table of the same name gives nobody access to the old rows, but its masks count.
     shop.cql('DROP TABLE shop.cards',
              'CREATE TABLE shop.cards (id int PRIMARY KEY, card int MASKED WITH mask_replace(0))',
              'GRANT SELECT ON shop.cards TO op', 'GRANT SELECT ON shop.cards TO app')
-    shop.run(*shop.into('shop.d'))
+    shop.run(*shop.into('shop.d'), '--allow-unmasked-values')
     assert [shop.card(r, 'shop.d') for r in ('app', 'op')] == ['****', 'refused']
 
 
@@ -130,9 +129,35 @@ def test_a_function_as_a_mask(shop):
     assert shop.card('app', 'c.cards') == 'later'
     shop.cql('DROP KEYSPACE shop')
     shop.run(*shop.into('d.cards'))
-    assert 'grant them again' in shop.run('restoresnapshot', '-t', 's')
-    shop.cql('GRANT SELECT ON shop.cards TO app')
-    assert shop.card('app', 'd.cards') == shop.card('app', 'shop.cards') == 'old'
+    shop.run('restoresnapshot', '-t', 's')
+    assert shop.card('app', 'd.cards') == shop.card('app', 'shop.cards') == 'later'
+
+
+@pytest.mark.parametrize('drop', ['DROP TABLE shop.cards', 'DROP KEYSPACE shop'])
+def test_a_dropped_table_comes_back_protected_as_it_was_at_the_drop(shop, drop):
+    shop.cql("CREATE ROLE reused WITH LOGIN = true AND PASSWORD = 'reused'",
+             'CREATE TABLE shop.empty (k int PRIMARY KEY)',
+             'GRANT SELECT ON shop.cards TO reused', 'GRANT SELECT ON KEYSPACE shop TO app')
+    shop.run('backup', shop.place)
+    shop.cql('REVOKE SELECT ON shop.cards FROM app', 'REVOKE SELECT ON KEYSPACE shop FROM app',
+             'GRANT SELECT ON shop.cards TO op', MASK + 'DEFAULT', drop, 'DROP ROLE reused',
+             "CREATE ROLE reused WITH LOGIN = true AND PASSWORD = 'reused'")
+    shop.run('restorebackup', shop.place)
+    assert [shop.card(r, 'shop.cards') for r in ('app', 'reused', 'op', 'cassandra')] == [
+        'refused', 'refused', '****', '4111']
+
+
+def test_without_the_snapshot_of_the_drop_the_user_decides(shop):
+    shop.run('backup', shop.place)
+    shop.run('snapshot', '-t', 's', 'shop')
+    shop.cql('ALTER TABLE shop.cards WITH allow_auto_snapshot = false', 'DROP TABLE shop.cards')
+    unmasked = '--allow-unmasked-values'
+    assert unmasked in shop.run('restorebackup', shop.place, status=1)
+    assert unmasked in shop.run('restoresnapshot', '-t', 's', status=1)
+    assert '--grants none' in shop.run('restorebackup', shop.place, unmasked, status=1)
+    for choice, card in ('none', 'refused'), ('backup', '4111'):
+        shop.run(*shop.into(f'shop.{choice}_'), unmasked, '--grants', choice)
+        assert shop.card('app', f'shop.{choice}_') == card
 
 
 @pytest.mark.slow

@@ -426,9 +426,10 @@ def test_what_a_restore_leaves_out_is_named(make_cluster, tmp_path):
     assert keys(session, 'a.t') == [1]
     session.execute('CREATE TABLE b.narrow (k int PRIMARY KEY)')
     assert 'v of b.narrow does not exist' in nodetool(
-        node, 'restorebackup', '--into', 'b.narrow', place, 'b.t', status=2)
+        node, 'restorebackup', '--into', 'b.narrow', place, 'b.t', status=1)
     session.execute('ALTER TABLE b.t DROP v')
-    assert 'v of b.t was dropped' in nodetool(node, 'restorebackup', place, 'b')
+    assert 'v of b.t was dropped' in nodetool(node, 'restorebackup', '--allow-missing-columns',
+                                              place, 'b')
     session.execute('TRUNCATE a.t')
     nodetool(node, 'backup', place, 'a')
     assert 'of-a has more rows' in nodetool(node, 'restorebackup', place, 'a', status=2)

@@ -156,7 +156,7 @@ def test_monitoring_and_a_restore(make_node, tmp_path):
     assert not admits(other)
 
     nodetool(node, 'dropcidrgroup', 'here')
-    said = nodetool(node, 'restorebackup', '--roles', backup)
+    said = nodetool(node, 'restorebackup', '--roles', backup, status=2)
     assert 'group here was not created again' in said and 'does not enforce' in said
 
 

@@ -506,7 +506,7 @@ def test_secrets_stay_in_the_metadata(make_site, tmp_path, is_given):
     nodetool(node, 'settraceprobability', '0')
     nodetool(node, 'backup', tmp_path / 'backup')
     nodetool(node, 'snapshot')
-    nodetool(node, 'disablecontinuousbackup')
+    nodetool(node, 'disablecontinuousbackup', '--force')
     secret = key[1][:12].encode()
     for schema in 'system_schema', 'system_virtual_schema':
         tables = site.cql(f'SELECT keyspace_name, table_name FROM {schema}.tables').rows
@@ -523,7 +523,7 @@ def test_secrets_stay_in_the_metadata(make_site, tmp_path, is_given):
     assert key[0].encode() in roles and secret not in roles
 
     other = make_site()
-    said = nodetool(other.node, 'restorebackup', '--roles', tmp_path / 'backup')
+    said = nodetool(other.node, 'restorebackup', '--roles', tmp_path / 'backup', status=2)
     assert re.search(f'access keys of the role app were not restored.*{key[0]}.*CREATE ACCESS KEY',
                      said)
     assert other.listed() == []

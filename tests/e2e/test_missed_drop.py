@@ -31,10 +31,10 @@ def create(cluster, node):
     cluster.agree()
 
 
-def restore(node):
+def restore(node, *words):
     tag = re.search(r'^dropped-\S+', nodetool(node, 'listsnapshots'), re.M)
     assert tag, f'{node} has no automatic snapshot'
-    nodetool(node, 'restoresnapshot', '-t', tag[0])
+    nodetool(node, 'restoresnapshot', '-t', tag[0], *words)
 
 
 def insert(cluster, node, table):
@@ -73,8 +73,7 @@ def interrupted(make_cluster, tmp_path, founder=None, program=None):
 def test_the_next_start_takes_the_snapshot(make_cluster, tmp_path):
     cluster, node = interrupted(make_cluster, tmp_path)
     cluster.start(node)
-    for each in cluster.nodes:
-        restore(each)
+    restore(node)
     assert keys(cluster, node, 't') == list(range(ROWS))
 
 
@@ -151,7 +150,7 @@ def test_the_next_release_takes_the_snapshot_after_an_upgrade(make_cluster, tmp_
     cluster.use(helenus.binary())
     cluster.start(node)
     for each in cluster.nodes:
-        restore(each)
+        restore(each, '--local')  # the other nodes still run the earlier release
     assert keys(cluster, node, 't') == list(range(ROWS))
 
 

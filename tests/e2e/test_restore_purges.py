@@ -154,16 +154,15 @@ def test_only_the_first_rows_of_a_table_need_no_option(make_cluster, tmp_path):
 
 
 @pytest.mark.slow
-def test_a_drop_is_undone_on_each_node_without_an_option(make_cluster):
+def test_a_drop_is_undone_without_an_option(make_cluster):
     cluster = make_cluster({'dc1': 2}, 'auto_repair.enabled=false')
     session = cluster.session(cluster.nodes[0])
     cluster.keyspace(session, 'ks')
     session.execute('CREATE TABLE ks.q (k int PRIMARY KEY) WITH gc_grace_seconds = 0')
     session.execute(clusters.statement('INSERT INTO ks.q (k) VALUES (1)', 'ALL'))
     session.execute('DROP TABLE ks.q')
-    for node in cluster.nodes:
-        tag = re.search(r'^dropped-\S+', nodetool(node, 'listsnapshots'), re.M)[0]
-        assert '1 rows' in nodetool(node, 'restoresnapshot', '-t', tag)
+    tag = re.search(r'^dropped-\S+', nodetool(cluster.nodes[0], 'listsnapshots'), re.M)[0]
+    assert '2 rows' in nodetool(cluster.nodes[0], 'restoresnapshot', '-t', tag)
 
 
 @pytest.mark.slow

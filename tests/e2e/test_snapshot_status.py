@@ -34,15 +34,23 @@ def test_what_cannot_be_done_is_refused_beforehand(taken):
     assert 'change log' in nodetool(node, 'snapshot', '-kt', 'ks.u_scylla_cdc_log', status=1)
 
 
-def test_columns_that_are_left_out_are_named(taken):
+@pytest.mark.parametrize('statements, why', [
+    (['ALTER TABLE ks.t DROP v'], 'was dropped,'),
+    (['ALTER TABLE ks.t DROP v', 'ALTER TABLE ks.t ADD v text'], 'was dropped and added again'),
+    (['DROP TABLE ks.t', 'CREATE TABLE ks.t (k int, c int, s set<int>, PRIMARY KEY (k, c))'],
+     'does not exist')])
+def test_columns_are_left_out_only_on_request(taken, tmp_path, statements, why):
     node, c = taken
-    c.query('ALTER TABLE ks.t DROP v')
-    nodetool(node, 'restoresnapshot', '-t', 's')
-    c.query('ALTER TABLE ks.u DROP v')
-    c.query('DROP TABLE ks.t')
-    c.query('CREATE TABLE ks.t (k int, c int, PRIMARY KEY (k, c))')
-    said = nodetool(node, 'restoresnapshot', '-t', 's', status=2)
-    assert 'v of ks.t does not exist' in said and 'v of ks.u was dropped' in said
+    nodetool(node, 'backup', str(tmp_path / 'backup'))
+    for statement in 'TRUNCATE ks.t', *statements:
+        c.query(statement)
+    commands = ('restoresnapshot', '-t', 's'), ('restorebackup', str(tmp_path / 'backup'))
+    for words in commands:
+        assert f'v of ks.t {why}' in nodetool(node, *words, status=1)
+    assert not c.query('SELECT k FROM ks.t').rows
+    for words in commands:
+        assert f'v of ks.t {why}' in nodetool(node, *words, '--allow-missing-columns')
+    assert c.query('SELECT k FROM ks.t').rows
 
 
 def test_views_come_back_or_are_named(taken, make_node):

@@ -58,15 +58,14 @@ def test_after_and_during_a_move(make_cluster):
     ring = Ring(make_cluster, 2, 1, 'num_tokens=1')
     nodetool(ring.nodes[0], 'move', '4000000000000000000')
     ring.cluster.moved()
-    for node in ring.nodes:
+    for node in ring.nodes:  # one of them may have had no rows
         if tag := re.search(r'truncated-\S+', nodetool(node, 'listsnapshots')):
-            nodetool(node, 'restoresnapshot', '-t', tag[0])
+            nodetool(node, 'restoresnapshot', '-t', tag[0], '--local')
     assert ring.keys() == KEYS
 
     ring.session.execute('TRUNCATE ks.t')
     with begin_nodetool(ring.nodes[0], 'move', '8000000000000000000') as move:
-        for node in ring.nodes:
-            restore(node)
+        restore(ring.nodes[1])
         said, _ = move.communicate(timeout=120)
     assert move.returncode == 0, said
     assert ring.keys() == KEYS
@@ -80,13 +79,13 @@ def test_after_a_join(make_cluster):
     assert f'{len(KEYS)} rows' in restore(first)
     assert ring.keys() == KEYS
     nodetool(first, 'snapshot', '-t', 'own', 'ks')
-    assert 'left out' not in nodetool(first, 'restoresnapshot', '-t', 'own')
+    assert 'left out' not in nodetool(first, 'restoresnapshot', '-t', 'own', '--local')
 
     # The snapshot is made to look as if it had rows of ranges that were given up before it.
     ring.session.execute('TRUNCATE ks.t')
     own = json.loads((ring.snapshot(first, 'own') / 'manifest.json').read_text())
     ring.set_ranges(first, own['ranges'])
-    assert 'had given up their token ranges' in restore(first)
+    assert 'had given up their token ranges' in restore(first, status=2)
     own_keys = ring.keys()
     assert 0 < len(own_keys) < len(KEYS)
 
@@ -103,18 +102,13 @@ def test_after_a_replication_change(make_cluster):
     ring = Ring(make_cluster, 2, 1)
     first, second = ring.nodes
     ring.replicate(2)
-    for node in ring.nodes:
-        assert SENT in restore(node)
+    assert SENT in restore(second)
     ring.cluster.stop(second)
     ring.cluster.sees(first, 'ks.t')
     assert ring.keys('ONE') == KEYS
     assert 'with -cl' in restore(first, status=1)
-    restore(first, '-cl', 'ONE')
+    assert 'may be missing' in restore(first, '-cl', 'ONE', status=2)
     assert 'not a consistency level' in restore(first, '-cl', 'SERIAL', status=1)
-
-    # Without a change, a node needs no other.
-    nodetool(first, 'snapshot', '-t', 'same', 'ks')
-    assert SENT not in nodetool(first, 'restoresnapshot', '-t', 'same')
 
 
 def test_a_node_has_left_with_its_snapshot(make_cluster, tmp_path):
@@ -124,15 +118,10 @@ def test_a_node_has_left_with_its_snapshot(make_cluster, tmp_path):
     ring.cluster.expected_dead.add(third)
     nodetool(third, 'decommission', '--force')
     ring.cluster.moved()
-    heirs = []  # one node may have gained all the ranges
-    for node in first, second:
-        command = begin_nodetool(node, 'restoresnapshot', '-t', 's')
-        if 'no longer in the cluster' in command.communicate(timeout=60)[0]:
-            heirs.append(node)
-        assert command.returncode == (2 if node in heirs else 0)
+    assert 'no longer in the cluster' in restore(first, status=2)
     assert len(ring.keys()) < len(KEYS)
-    shutil.copytree(saved, ring.snapshot(heirs[0]).with_name('s~2'))
-    restore(heirs[0], status=2)
+    shutil.copytree(saved, ring.snapshot(second).with_name('s~2'))
+    restore(first)
     assert ring.keys() == KEYS
 
 
@@ -141,7 +130,7 @@ def test_a_node_stops_while_it_sends_rows(make_cluster):
     first, second = ring.nodes
     ring.replicate(2)
     ring.cluster.pause(first)
-    with begin_nodetool(second, 'restoresnapshot', '-t', 's') as restoring:
+    with begin_nodetool(second, 'restoresnapshot', '-t', 's', '--local') as restoring:
         clusters.eventually(lambda: 'Restore' in nodetool(second, 'compactionstats'))
         with begin_nodetool(second, 'drain') as drain:
             clusters.eventually(lambda: 'DRAIN' in nodetool(second, 'netstats'))
@@ -153,5 +142,42 @@ def test_a_node_stops_while_it_sends_rows(make_cluster):
     ring.cluster.start(second)
     for node in ring.nodes:
         ring.cluster.sees(node, 'ks.t')
-        restore(node)
+    restore(first)
     assert ring.keys() == KEYS
+
+
+def automatic(node):
+    return re.search(r'^dropped-\S+', nodetool(node, 'listsnapshots'), re.M)[0]
+
+
+def test_a_node_that_is_down_stops_the_restore_before_it_begins(make_cluster):
+    ring = Ring(make_cluster, 3, 3)
+    first, _, third = ring.nodes
+    restore(first)
+    ring.cluster.stop(third)
+    ring.cluster.sees(first, 'ks.t')
+    ring.cluster.wire(first).query('DROP TABLE ks.t')
+    words = 'restoresnapshot', '-t', automatic(first)
+    assert 'nothing was restored' in nodetool(first, *words, status=1)
+    assert not ring.cluster.wire(first).query(
+        "SELECT id FROM system_schema.tables WHERE keyspace_name = 'ks'").rows
+    nodetool(first, *words, '-cl', 'QUORUM')
+    assert len(ring.cluster.wire(first).query('SELECT k FROM ks.t', cl='QUORUM').rows) == len(KEYS)
+
+
+def test_a_keyspace_whose_tables_had_rows_on_different_nodes(make_cluster):
+    ring = Ring(make_cluster, 2, 1)
+    first, second = ring.nodes
+    restore(first)
+    c = ring.cluster.wire(first)
+    for node in ring.nodes:
+        k = next(k for k in KEYS if nodetool(first, 'getendpoints', 'ks', 't', str(k)).split()
+                 == [node])
+        c.query(f'CREATE TABLE ks.{"u" if node == first else "v"} (k int PRIMARY KEY)')
+        c.query(f'INSERT INTO ks.{"u" if node == first else "v"} (k) VALUES ({k})')
+    c.query('DROP KEYSPACE ks')
+    words = 'restoresnapshot', '-t', automatic(first)
+    nodetool(first, *words)
+    assert [len(c.query(f'SELECT k FROM ks.{t}').rows) for t in 'tuv'] == [len(KEYS), 1, 1]
+    nodetool(second, 'clearsnapshot', '--all')
+    assert 'may be missing' in nodetool(first, *words, status=2)

@@ -307,8 +307,7 @@ def test_snapshots_displace_only_their_namesakes(make_node):
 
 @pytest.mark.slow
 def test_every_node_keeps_its_part(make_cluster):
-    """TRUNCATE on three replicas; taken back on one of them, a read of all has it, and a repair
-    brings it to the others."""
+    """TRUNCATE on three replicas is undone by one command, also for one without a snapshot."""
     cluster = make_cluster({'dc1': 3}, 'auto_repair.enabled=false')
     first, second, third = cluster.nodes
     session = cluster.session(first)
@@ -322,11 +321,9 @@ def test_every_node_keeps_its_part(make_cluster):
             list(cluster.session(node).execute(clusters.statement('SELECT k, v FROM ks.t', level))))
     session.execute('TRUNCATE ks.t')
     assert count(second, 'ALL') == 0
-    tags = [re.search(r'^(truncated-\d+-t) ', at(n, 'listsnapshots'), re.M)[1]
-            for n in cluster.nodes]
-    at(second, 'restoresnapshot', '-t', tags[1])
-    assert count(first, 'ALL') == 300
-    at(first, 'repair', '--full', 'ks')
+    tag = re.search(r'^(truncated-\d+-t) ', at(second, 'listsnapshots'), re.M)[1]
+    at(third, 'clearsnapshot', '--all')
+    at(second, 'restoresnapshot', '-t', tag)
     cluster.stop(first, second)
     assert count(third, 'ONE') == 300
 

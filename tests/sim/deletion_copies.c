@@ -61,7 +61,8 @@ static void take_snapshot(struct hunt *h)
 
 static void restore_snapshot(struct hunt *h)
 {
-    insist(h, h->holder, "restoresnapshot", json_pack("{s:s}", "tag", "s"));
+    insist(h, h->holder, "restoresnapshot",
+           json_pack("{s:s,s:b,s:s}", "tag", "s", "local", true, "consistency", "ONE"));
     note_restore(h);
 }
 

@@ -239,7 +239,7 @@ static void lose(struct history *h, const char *statement)
 
 static void restore(struct sim_node *n, const char *tag)
 {
-    command(n, "restoresnapshot", json_pack("{s:s}", "tag", tag));
+    command(n, "restoresnapshot", json_pack("{s:s,s:b}", "tag", tag, "local", true));
     if (!strstr(operator_answer(), "\"shortfalls\":0"))
         sim_fail(n->sim, "node %u restores only a part of %s: %s", n->index, tag,
                  operator_answer());

@@ -143,18 +143,13 @@ static void check_quiet(struct sim *s)
 
 /* --- Restoring -------------------------------------------------------------------------------- */
 
-static sim_action restore;
-
 static void restored(struct sim_command *c, uint32_t status, const char *answer)
 {
     struct sim *s = c->node->sim;
     sim_trace(s, "operator: %u %s", status, answer);
     if (status != 200 || !strstr(answer, "\"shortfalls\":0"))
         sim_fail(s, "node %u cannot restore its snapshot: %s", c->node->index, answer);
-    if (++model(s)->node < s->options.nodes_count)
-        sim_in(s, 0, restore, NULL, 0);
-    else
-        s->verification_waits = false;
+    s->verification_waits = false;
 }
 
 static void restore(struct sim *s, void *ctx, uint64_t n)

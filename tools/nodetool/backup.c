@@ -134,6 +134,7 @@ static const struct {
     {"--base-interval", "base_interval", false},
     {"--time", "time", false},
     {"--cluster", "cluster", false},
+    {"--grants", "grants", false},
 };
 
 void nodetool_add_allowed_risks(const struct nodetool *n, json_t *args)
@@ -142,6 +143,8 @@ void nodetool_add_allowed_risks(const struct nodetool *n, json_t *args)
         json_object_set_new(args, "allow_reappearing_rows", json_true());
     if (nodetool_has(n, "--allow-unmasked-values"))
         json_object_set_new(args, "allow_unmasked_values", json_true());
+    if (nodetool_has(n, "--allow-missing-columns"))
+        json_object_set_new(args, "allow_missing_columns", json_true());
 }
 
 static json_t *ask(struct nodetool *n, const char *command)
@@ -369,9 +372,10 @@ int command_listbackups(struct nodetool *n)
 
 int command_disablecontinuousbackup(struct nodetool *n)
 {
-    if (nodetool_post(n, "disablecontinuousbackup", NULL) == EXIT_FINE)
-        buf_put_str(n->out, "The continuous backup is off. It lacks the writes of the last "
-                            "seconds: nodetool listbackups shows up to when it can be restored\n");
+    json_t *args = json_pack("{s:b}", "force", nodetool_has(n, "--force"));
+    if (nodetool_post(n, "disablecontinuousbackup", args) == EXIT_FINE)
+        buf_put_str(n->out, "The continuous backup is off: nodetool listbackups shows up to when "
+                            "it can be restored\n");
     return n->status;
 }
 

@@ -348,8 +348,8 @@ int command_clearsnapshot(struct nodetool *n)
 }
 
 /* POST restoresnapshot {"tag", "keyspaces", "tables": ["keyspace.table"], "consistency",
- * "all_ranges"} → {"tables": ["keyspace.table"], "made": likewise, "rows", "sent", "shortfalls",
- * "warnings"} */
+ * "all_ranges", "local"} → {"tables": ["keyspace.table"], "made": likewise, "rows", "snapshots",
+ * "sent", "shortfalls", "warnings"} */
 int command_restoresnapshot(struct nodetool *n)
 {
     if (refuse_empty_list(n))
@@ -361,6 +361,8 @@ int command_restoresnapshot(struct nodetool *n)
         json_object_set_new(args, "consistency", json_string(nodetool_option(n->options, "-cl")));
     if (nodetool_has(n, "--all-ranges"))
         json_object_set_new(args, "all_ranges", json_true());
+    if (nodetool_has(n, "--local"))
+        json_object_set_new(args, "local", json_true());
     nodetool_add_allowed_risks(n, args);
     json_t *a = nodetool_ask(n, NODETOOL_POST, "restoresnapshot", args), *v;
     size_t i;
@@ -374,6 +376,9 @@ int command_restoresnapshot(struct nodetool *n)
         buf_printf(n->out, "Snapshot %s has no rows of these tables\n", tag);
     else
         buf_printf(n->out, " from snapshot %s: %lld rows\n", tag, (long long)json_int(a, "rows"));
+    if (json_int(a, "snapshots") > 1 && json_flag(a, "sent"))
+        buf_printf(n->out, "That is the sum over %lld snapshots, which may have the same rows\n",
+                   (long long)json_int(a, "snapshots"));
     if (json_flag(a, "sent"))
         buf_put_str(n->out, "Rows were sent to their current replicas\n");
     nodetool_put_warnings(n, a);

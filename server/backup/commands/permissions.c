@@ -3,10 +3,9 @@
 
 #include "server/admin/authorize.h"
 
-/* Returns the saved table as it is now, or NULL if it has been dropped. Anyone who may create
- * tables can reuse a name, and with CREATE TABLE WITH ID even an id. Such a table differs in the
- * upper half of its incarnation, which TRUNCATE does not change. */
-static const struct table *original_of(const struct schema *is, const struct table *saved)
+/* Anyone who may create tables can reuse a name, and with CREATE TABLE WITH ID even an id. Such a
+ * table differs in the upper half of its incarnation, which TRUNCATE does not change. */
+const struct table *permissions_original_of(const struct schema *is, const struct table *saved)
 {
     const struct table *t = schema_table(is, saved->keyspace, saved->name);
     return t && uuid_equal(&t->id, &saved->id) && t->incarnation >> 32 == saved->incarnation >> 32
@@ -92,7 +91,7 @@ bool permissions_allow_import(struct admin_request *r, const struct table *into)
 err_t permissions_check_restore(struct admin_request *r, const struct table *saved,
                                 const char *into, struct fail *fail)
 {
-    const struct table *original = original_of(schema_of(r), saved);
+    const struct table *original = permissions_original_of(schema_of(r), saved);
     struct bytes keyspace = bytes_of(into, strcspn(into, "."));
     if (original) {
         TRY(need_to_read(r, original, fail));
@@ -146,9 +145,9 @@ permissions_mask_of_copy(const struct schema *is, const struct table *saved, con
     static const struct column_mask of_any_type = {
         .function = {(const uint8_t *)"mask_default", sizeof "mask_default" - 1}};
     const struct table *t = schema_table(is, saved->keyspace, saved->name);
-    const struct column *now = original_of(is, saved) ? table_column_by_id(t, c->id)
-                               : t && !c->mask        ? table_column(t, c->name)
-                                                      : NULL;
+    const struct column *now = permissions_original_of(is, saved) ? table_column_by_id(t, c->id)
+                               : t && !c->mask                    ? table_column(t, c->name)
+                                                                  : NULL;
     if (now == NULL || now->mask == NULL)
         return c->mask;
     return type_equal(now->type, c->type) ? now->mask : &of_any_type;
@@ -174,9 +173,9 @@ static bool is_original(const struct statements *s, struct bytes resource)
     const struct keyspace *ks = schema_keyspace(s->was, keyspace);
     const struct table *t = name.p ? schema_table(s->was, keyspace, name) : NULL;
     if (t)
-        return original_of(s->is, t) != NULL;
+        return permissions_original_of(s->is, t) != NULL;
     for (size_t i = 0; ks && (t = schema_next_table(s->was, ks, &i));)
-        if (original_of(s->is, t))
+        if (permissions_original_of(s->is, t))
             return true;
     return false;
 }

@@ -4,7 +4,8 @@
  *   - The caller needs the permissions with which it could read the source and write the target in
  *     CQL. Rows whose table no longer exists here could be anybody's, so they need the permission
  *     to read all keyspaces.
- *   - A copy of a table is protected as the original is now, not as it was in the backup.
+ *   - A copy of a table is protected as the original is now, or was when it was dropped
+ *     (restore_drops.h), not as it was in the backup.
  *
  * Requests with the admin token, the node's own requests and superusers may do everything.
  * tools/manual/reference-security.md lists the permissions. */
@@ -35,6 +36,8 @@ struct bytes permissions_replaceable_role(const struct admin *a, const struct ac
 
 /* --- How a copy is protected ------------------------------------------------------------------ */
 
+/* Returns the saved table as it is in another schema, or NULL if that does not have it. */
+const struct table *permissions_original_of(const struct schema *is, const struct table *saved);
 /* Returns the mask for a copy of a saved column: the one that the column has now, or else the
  * saved one, or NULL. */
 const struct column_mask *permissions_mask_of_copy(const struct schema *is,

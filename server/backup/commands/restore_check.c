@@ -27,45 +27,75 @@ err_t restore_check_unmasked(struct admin_request *r, const struct table *t, str
                     BYTES_FMT(column), BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
 }
 
-/* Dropping a column is a later deletion, which only a restore with --time is meant to undo. */
-err_t restore_check_table(struct admin_request *r, const struct table *saved, const char *into,
-                          json_t *warnings, uint32_t *shortfalls, struct fail *fail)
+static err_t check_later_masks(struct admin_request *r, const struct statements *s,
+                               const struct table *saved, struct fail *fail)
 {
-    const struct schema *is = control_view(r->admin->control)->schema;
-    const struct table *t = admin_find_table(is, into);
+    if (!s->drops->is_copy_outdated || !r->admin->node->access.authorizes ||
+        !control_options(r->admin->control)->masks_enabled ||
+        admin_flag(r, "allow_unmasked_values") || permissions_original_of(s->is, saved) ||
+        restore_drops_find(s->drops, s->was, saved->keyspace, saved->name))
+        return OK;
+    return fail_set(fail, ERR_INVALID,
+                    "%.*s.%.*s may have got masks since the copy was made, and this node has no "
+                    "snapshot of its DROP that tells. Create the table with its masks first, or "
+                    "accept that with --allow-unmasked-values",
+                    BYTES_FMT(saved->keyspace), BYTES_FMT(saved->name));
+}
+
+/* Returns why the saved values of a column would not be in the table, or NULL. Values that are
+ * older than a drop of their column stay hidden if it is added again. */
+static const char *loss_of(const struct table *t, const struct column *c)
+{
+    const struct column *now = table_column(t, c->name);
+    if (now == NULL)
+        return was_dropped(t, c->name) ? "was dropped" : "does not exist";
+    return now->dropped_us > c->dropped_us ? "was dropped and added again" : NULL;
+}
+
+static err_t check_column(struct admin_request *r, const struct statements *s,
+                          const struct table *saved, const struct column *c, const struct table *t,
+                          bool is_masked, struct fail *fail)
+{
+    const char *loss = loss_of(t, c);
+    struct bytes name = arena_printf(&r->arena, "the column %.*s of %.*s.%.*s", BYTES_FMT(c->name),
+                                     BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+    if (loss && !admin_flag(r, ALLOW_MISSING_COLUMNS))
+        return fail_set(fail, ERR_INVALID,
+                        "%.*s %s, so its values cannot be restored there. Drop the table first, "
+                        "restore a backup with --into, or go on without these values with "
+                        "--allow-missing-columns",
+                        BYTES_FMT(name), loss);
+    if (loss) {
+        json_array_append_new(s->warnings, json_sprintf("%.*s %s, so its values are not restored",
+                                                        BYTES_FMT(name), loss));
+    } else if (is_masked && !table_column(t, c->name)->mask && !uuid_equal(&t->id, &saved->id)) {
+        TRY(restore_check_unmasked(r, t, c->name, fail));
+        json_array_append_new(s->warnings, json_sprintf("%.*s has no mask, although its source "
+                                                        "has one",
+                                                        BYTES_FMT(name)));
+    }
+    return OK;
+}
+
+err_t restore_check_table(struct admin_request *r, const struct statements *s,
+                          const struct table *saved, const char *into, struct fail *fail)
+{
+    const struct table *t = admin_find_table(s->is, into);
     struct restore_map map;
     TRY(permissions_check_restore(r, saved, into, fail));
     if (t == NULL)
-        return OK;
+        return check_later_masks(r, s, saved, fail);
     err_t err = restore_map_init(&map, saved, t, fail);
     restore_map_free(&map);
     TRY(err);
     TRY(restore_items_check_target(t, fail));
-    for (uint16_t i = 0; i < saved->columns_count; i++) {
-        const struct column *c = &saved->columns[i], *now = table_column(t, c->name);
-        const char *problem = NULL;
-        if (column_is_hidden(saved, c))
-            continue;
-        if (now == NULL && admin_text(r, "time"))
-            return fail_set(fail, ERR_INVALID,
-                            "%s lacks the column %.*s that it had at that time: drop the table "
-                            "first, or use --into",
-                            into, BYTES_FMT(c->name));
-        if (now == NULL && !was_dropped(t, c->name)) {
-            problem = "does not exist, so its values are not restored";
-            ++*shortfalls;
-        } else if (now == NULL || now->dropped_us > c->dropped_us) {
-            problem = "was dropped, so its earlier values are not restored";
-            *shortfalls += admin_text(r, "time") != NULL;
-        } else if (!now->mask && !uuid_equal(&t->id, &saved->id) &&
-                   permissions_mask_of_copy(is, saved, c)) {
-            TRY(restore_check_unmasked(r, t, c->name, fail));
-            problem = "has no mask, although its source has one";
-        }
-        if (problem)
-            json_array_append_new(warnings,
-                                  json_of(arena_printf(&r->arena, "the column %.*s of %s %s",
-                                                       BYTES_FMT(c->name), into, problem)));
+    const struct schema *last =
+        restore_drops_schema(s->drops, s->was, saved->keyspace, saved->name);
+    for (const struct column *c = saved->columns; c < saved->columns + saved->columns_count; c++) {
+        bool is_masked =
+            permissions_mask_of_copy(last, saved, c) || permissions_mask_of_copy(s->is, saved, c);
+        if (!column_is_hidden(saved, c))
+            TRY(check_column(r, s, saved, c, t, is_masked, fail));
     }
     return OK;
 }

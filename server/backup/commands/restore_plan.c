@@ -66,6 +66,7 @@ void restore_plan_free(struct restore_plan *p)
     if (p->roles)
         access_unref(p->roles);
     json_decref(p->statements.created);
+    restore_drops_free(&p->drops);
     for (size_t i = 0; i < p->count; i++)
         restore_map_free(&p->targets[i].map);
     *p = (struct restore_plan){0};
@@ -236,14 +237,47 @@ static void add_access(struct restore_plan *p, struct job *j)
 static err_t check_plan(struct restore_plan *p, struct job *j, struct fail *fail)
 {
     for (size_t i = 0; i < p->count; i++)
-        TRY(restore_check_table(j->request, p->targets[i].was, p->targets[i].table.name,
-                                j->warnings, &j->shortfalls, fail));
+        TRY(restore_check_table(j->request, &p->statements, p->targets[i].was,
+                                p->targets[i].table.name, fail));
     TRY(permissions_check_statements(j->request, &p->statements, fail));
     return p->statements.conflict ? fail_set(fail, ERR_ALREADY_EXISTS, "%s", p->statements.conflict)
                                   : OK;
 }
 
-void restore_plan_make(struct restore_plan *p, struct job *j, json_t *created)
+static bool is_of_this_cluster(const struct restore_plan *p, struct job *j)
+{
+    const char *cluster_id = p->manifest->head.cluster.id;
+    return cluster_id && strcmp(cluster_id, job_cluster_id(j)) == 0;
+}
+
+/* True if each wanted table that is gone was dropped at the moment that is restored. */
+static bool ends_at_drop(const struct restore_plan *p, const struct survey *v, int64_t at_ms)
+{
+    size_t gone_count = 0, dropped_count = 0;
+    for (size_t i = 0; i < p->count; i++) {
+        if (permissions_original_of(p->statements.is, p->targets[i].was))
+            continue;
+        gone_count++;
+        for (const struct table_change *c = v->changes; c && c < v->changes + v->changes_count; c++)
+            dropped_count += c->kind != TABLE_TRUNCATED && c->ms == at_ms &&
+                             strcmp(c->table, p->tables[i].table.name) == 0;
+    }
+    return gone_count && gone_count == dropped_count;
+}
+
+static void choose_old_grants(struct restore_plan *p, struct job *j)
+{
+    const char *text = admin_text(j->request, "grants");
+    if (text && strcmp(text, "backup") == 0)
+        p->statements.old_grants = OLD_GRANTS_GIVEN;
+    else if (text && strcmp(text, "none") == 0)
+        p->statements.old_grants = OLD_GRANTS_LEFT_OUT;
+    else if (text)
+        job_fail(j, ERR_INVALID, "--grants takes \"backup\" or \"none\"");
+}
+
+void restore_plan_make(struct restore_plan *p, struct job *j, json_t *created,
+                       const struct survey *survey, int64_t at_ms)
 {
     const struct names *wanted = j->asked.count ? &j->asked : &p->manifest->head.keyspaces;
     const char *into = admin_text(j->request, "into"),
@@ -253,11 +287,16 @@ void restore_plan_make(struct restore_plan *p, struct job *j, json_t *created)
                             .was = p->was,
                             .is = control_view(j->admin->control)->schema,
                             .replication = replication ? parse_replication(j, replication) : NULL,
+                            .drops = &p->drops,
+                            .has_own_roles = is_of_this_cluster(p, j),
                             .warnings = j->warnings,
                             .created = created};
+    p->drops.request = j->request;
     names_for_each (name, wanted)
         choose(p, j, name, into);
     choose_tables(p, j);
+    p->drops.is_copy_outdated = is_of_this_cluster(p, j) && !ends_at_drop(p, survey, at_ms);
+    choose_old_grants(p, j);
     add_access(p, j);
     struct fail fail = {.arena = j->arena};
     if (j->err == OK && check_plan(p, j, &fail) != OK)
@@ -265,8 +304,8 @@ void restore_plan_make(struct restore_plan *p, struct job *j, json_t *created)
     p->statements.is = NULL; /* the view may be gone in the next turn */
 }
 
-/* A backup has the ids of access keys, but not their secrets. */
-static void report_keys(struct job *j, const struct access *now, const struct access_role *saved)
+/* A backup has the ids of access keys, but not their secrets. True if some are missing. */
+static bool report_keys(struct job *j, const struct access *now, const struct access_role *saved)
 {
     struct buf ids = buf_in(j->arena);
     for (uint32_t i = 0; i < saved->keys_count; i++) {
@@ -280,6 +319,7 @@ static void report_keys(struct job *j, const struct access *now, const struct ac
                  "contain their secrets: %.*s. Create each again with CREATE ACCESS KEY '<id>' "
                  "FOR <role> WITH PASSWORD = '<secret>', or create new ones",
                  BYTES_FMT(saved->name), BYTES_FMT(buf_bytes(&ids)));
+    return ids.n > 0;
 }
 
 /* In the backup's own cluster a difference is a later change, which stays as later writes do. In
@@ -287,8 +327,7 @@ static void report_keys(struct job *j, const struct access *now, const struct ac
 static void report_roles(struct restore_plan *p, struct job *j)
 {
     const struct view *v = control_view(j->admin->control);
-    const char *cluster_id = p->manifest->head.cluster.id;
-    bool is_own = cluster_id && strcmp(cluster_id, job_cluster_id(j)) == 0;
+    bool is_own = is_of_this_cluster(p, j);
     struct statements s = p->statements;
     s.is = v->schema;
     for (uint32_t i = 0; i < p->roles->roles_count; i++) {
@@ -304,7 +343,7 @@ static void report_roles(struct restore_plan *p, struct job *j)
             job_warn(j, "the existing role %.*s differs from the backup in: %.*s",
                      BYTES_FMT(saved->name), BYTES_FMT(differences));
         j->shortfalls += differences.n && !is_own;
-        report_keys(j, v->access, saved);
+        j->shortfalls += report_keys(j, v->access, saved) && !is_own;
     }
     for (uint32_t i = 0; i < p->roles->cidr_groups_count; i++) {
         const struct cidr_group *saved = &p->roles->cidr_groups[i],
@@ -316,7 +355,7 @@ static void report_roles(struct restore_plan *p, struct job *j)
         j->shortfalls += !is_own;
     }
     if (access_has_cidrs(p->roles) && j->admin->node->access.cidr_mode != CIDR_ENFORCE)
-        job_warn(
+        job_fall_short(
             j, "the backup has CIDR groups, but this node's cidr_authorizer does not enforce them");
 }
 

@@ -21,6 +21,7 @@ struct restore_plan {
     struct schema *was;
     struct access *roles; /* NULL: the backup has none */
     struct statements statements;
+    struct restore_drops drops;
     /* The entries of the manifest that are wanted, and the target of each. */
     struct manifest_table *tables;
     struct restore_target *targets;
@@ -37,8 +38,9 @@ const char *restore_target_name(struct job *j, const char *table);
 err_t restore_plan_open(struct restore_plan *p, const struct manifest *m,
                         struct backup_io *io) MUST_USE;
 /* Chooses the tables and makes the statements, or fails the job. created: as in struct statements;
- * the reference is taken over. */
-void restore_plan_make(struct restore_plan *p, struct job *j, json_t *created);
+ * the reference is taken over. at_ms: the moment of the survey that is restored, or 0. */
+void restore_plan_make(struct restore_plan *p, struct job *j, json_t *created,
+                       const struct survey *survey, int64_t at_ms);
 /* Completes the targets once the statements have run, or fails the job if a table does not fit.
  * It also names the roles that --roles has left different from the backup. */
 void restore_plan_map(struct restore_plan *p, struct job *j);

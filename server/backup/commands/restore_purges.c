@@ -88,18 +88,15 @@ static bool needs_question(const struct admin_request *r, const struct restored_
 void restore_purges_ask(struct admin_request *r, struct restored_copies copies, admin_route *then)
 {
     json_t *names = json_array();
-    bool is_local = true;
     for (size_t i = 0; i < copies.count; i++) {
         struct restored_copy *c = &copies.items[i];
         c->is_first |= target_of(r, c) == NULL;
         c->is_asked = needs_question(r, c);
         if (c->is_asked)
             json_array_append_new(names, json_string(c->table));
-        is_local &= !c->is_asked || c->is_local;
     }
     if (json_array_size(names)) {
-        relay_ask(r, "written", is_local ? RELAY_TO_SELF : RELAY_TO_ALL,
-                  json_pack("{s:o}", "tables", names), then);
+        relay_ask(r, "written", RELAY_TO_ALL, json_pack("{s:o}", "tables", names), then);
         return;
     }
     json_decref(names);

@@ -20,8 +20,6 @@ struct restored_copy {
     int64_t resumed_ms;
     /* The copy was made of the target itself, which has not been dropped or truncated since. */
     bool is_of_target;
-    /* This node is a replica of all the rows, so it has had their deletions. */
-    bool is_local;
     /* Nothing had been written to the target when the command began, so nothing had been deleted.
      * restore_purges_check() sets it. */
     bool is_first;

@@ -72,6 +72,7 @@ static void load_progress(struct job *j)
     json_t *relevant = json_copy(j->request->args);
     json_object_del(relevant, "consistency");
     json_object_del(relevant, ALLOW_REAPPEARING);
+    json_object_del(relevant, "grants");
     json_put(&args, relevant, JSON_COMPACT);
     json_decref(relevant);
     const char *command = digest_of(j, &args);
@@ -374,7 +375,7 @@ static void opened(struct job *j)
     j->io.err = restore_plan_open(&x->plan, &x->source.manifest, &j->io);
     if (job_end_if_failed(j))
         return;
-    restore_plan_make(&x->plan, j, json_incref(p->created));
+    restore_plan_make(&x->plan, j, json_incref(p->created), &x->source.survey, p->choice.at_ms);
     restore_source_check_keyspaces(&x->source, j, x->plan.was);
     if (j->err == OK && p->choice.at_ms)
         restore_replay_check_gaps(&x->source.survey, j, &x->plan);
@@ -403,7 +404,8 @@ static bool parse_time(const char *text, int64_t *ms)
 
 /* POST {"directory", "tag": or the newest, "keyspaces": [names, or "keyspace.table"],
  * "consistency": or QUORUM, "key_file", "into": a new name, "replication", "roles", "cluster",
- * "time": or "latest", "allow_reappearing_rows", "allow_unmasked_values"} → {"directory", "tag",
+ * "time": or "latest", "allow_reappearing_rows", "allow_unmasked_values",
+ * "allow_missing_columns", "grants": "backup" or "none"} → {"directory", "tag",
  * "cluster", "cluster_id", "created_ms": when the backup began, "at_ms": the moment or 0, "tables",
  * "rows", "replayed": rows of the logs, "skipped": pieces that an earlier attempt has written,
  * "omitted": comments, roles or grants that could not be restored, "nodes", "warnings": [texts],

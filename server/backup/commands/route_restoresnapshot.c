@@ -1,16 +1,25 @@
-/* nodetool restoresnapshot: creates the tables that are missing, and has each shard write its part
- * of the snapshot back (struct snapshot_route). */
+/* nodetool restoresnapshot. The node that gets the command relays two steps to all nodes:
+ *
+ *   canrestore: each checks its snapshot ─▶ this node creates the missing tables ─▶ restorepart:
+ *   each has its shards send the rows to all of their replicas (struct snapshot_route)
+ *
+ * All three plan in the same way, from their own snapshots. A replica may have no snapshot or a
+ * partial one, so no node relies on the others' for their copies.
+ *
+ * The automatic snapshots of one statement have different tags on different nodes. The steps
+ * therefore get the argument "kept", {"keyspace.table": "id/incarnation"}, to find them. */
 #include "server/admin/admin_priv.h"
+#include "server/admin/command_log.h"
 #include "server/admin/commands/directories.h"
+#include "server/admin/relay.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/permissions.h"
 #include "server/backup/commands/restore_check.h"
 #include "server/backup/commands/restore_purges.h"
 #include "server/backup/commands/route_snapshot.h"
-#include "server/backup/commands/statements.h"
+#include "server/backup/commands/snapshot_coverage.h"
 
 struct restoring {
-    struct snapshot_list manifests; /* with the wanted tag */
     /* One question for each directory of the snapshot that has wanted rows. */
     struct question {
         struct snapshot_restore asked;
@@ -19,25 +28,98 @@ struct restoring {
     size_t questions_count;
     size_t next, statement;       /* of the questions, and of the statements */
     struct statements statements; /* that make the missing tables */
-    struct buf copies;            /* a struct restored_copy for each table with rows */
-    struct names found;           /* the wanted tables and their keyspaces */
-    bool is_unflushed;            /* of any question */
+    struct restore_drops drops;
+    admin_route *after_statements;
+    struct buf copies; /* a struct restored_copy for each table with rows */
+    bool is_unflushed; /* of any question */
+    bool lacks_grants; /* of a table that is created */
     enum consistency cl;
     int64_t began_ms;
-    bool has_sent; /* rows to other nodes */
-    /* The members of the answer. */
-    json_t *tables, *made, *warnings;
-    json_int_t rows;
-    uint32_t shortfalls; /* things that are not restored, each of which has a warning */
+    /* The arguments of the steps. Their "first" has the tables that had never been written to. */
+    json_t *step_args;
+    /* See restorepart_merge(). */
+    json_t *answer;
 };
 
 static void restoring_free(struct admin_request *r)
 {
     struct restoring *x = r->state;
     json_decref(x->statements.created);
-    json_decref(x->tables);
-    json_decref(x->made);
-    json_decref(x->warnings);
+    json_decref(x->statements.warnings);
+    restore_drops_free(&x->drops);
+    json_decref(x->step_args);
+    json_decref(x->answer);
+}
+
+/* --- The answer ------------------------------------------------------------------------------- */
+
+/* The answer of a step has counts: "rows", "snapshots", "sent" and "shortfalls", each of which has
+ * a warning. It has sets, which are objects: "tables" with rows, "made", "warnings", "first", and
+ * "found", the wanted tables and their keyspaces. "parts" is for snapshot_coverage.h. */
+void restorepart_merge(json_t *sum, json_t *answer)
+{
+    const char *name;
+    json_t *value;
+    json_object_foreach(answer, name, value)
+    {
+        if (json_is_object(value))
+            json_object_update(json_member(sum, name, json_object), value);
+        else if (json_is_array(value))
+            json_array_extend(json_member(sum, name, json_array), value);
+        else
+            add_number(sum, name, json_integer_value(value));
+    }
+}
+
+static void note(struct restoring *x, const char *set, struct bytes text)
+{
+    json_object_setn_new(json_member(x->answer, set, json_object), (const char *)text.p, text.n,
+                         json_true());
+}
+
+static bool has(const json_t *object, const char *set, const char *text)
+{
+    return json_object_get(json_object_get(object, set), text) != NULL;
+}
+
+static void warn(struct restoring *x, struct bytes text, bool falls_short)
+{
+    json_array_append_new(x->statements.warnings, json_of(text));
+    add_number(x->answer, "shortfalls", falls_short);
+}
+
+static void omit(struct admin_request *r, const char *what, struct bytes why)
+{
+    warn(r->state, arena_printf(&r->arena, "%s could not be restored: %.*s", what, BYTES_FMT(why)),
+         true);
+}
+
+static json_t *complete_answer(struct restoring *x)
+{
+    const json_t *warnings = x->statements.warnings;
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        note(x, "warnings", bytes_str(json_string_value(json_array_get(warnings, i))));
+    return x->answer;
+}
+
+/* --- The plan --------------------------------------------------------------------------------- */
+
+static bool is_step(const struct admin_request *r)
+{
+    return r->command->is_internal;
+}
+
+static bool is_system(const struct view *v, struct bytes keyspace)
+{
+    const struct keyspace *ks = schema_keyspace(v->schema, keyspace);
+    return ks && ks->is_system;
+}
+
+static const char *identity_of(struct admin_request *r, struct uuid id, uint64_t incarnation)
+{
+    return (const char *)arena_printf(&r->arena, "%s/%llu", uuid_text(id.b, &r->arena),
+                                      (unsigned long long)incarnation)
+        .p;
 }
 
 static struct restored_copies copies_of(const struct restoring *x)
@@ -46,26 +128,16 @@ static struct restored_copies copies_of(const struct restoring *x)
                                     x->copies.n / sizeof(struct restored_copy)};
 }
 
-/* True if the keyspace has the replicas that it had when the snapshot was taken. */
-static bool has_same_ranges(struct admin_request *r, const struct snapshot_manifest *m,
-                            struct bytes keyspace)
-{
-    const struct snapshot_ranges *then = snapshot_manifest_ranges(m, keyspace);
-    return then &&
-           then->digest ==
-               snapshot_ranges_of(control_view(r->admin->control), keyspace, &r->arena).digest;
-}
-
 static void add_copy(struct admin_request *r, const struct snapshot_manifest *m,
-                     const struct snapshot_table *entry, const struct table *saved, bool exists)
+                     const struct snapshot_table *entry, const struct table *saved)
 {
     struct restoring *x = r->state;
     struct restored_copy copy = {.table = entry->name,
                                  .source = SOURCE_SNAPSHOT,
                                  .created_ms = m->created_ms,
-                                 .began_ms = x->began_ms};
+                                 .began_ms = x->began_ms,
+                                 .is_first = has(x->step_args, "first", entry->name)};
     restore_purges_compare(r, saved, &copy);
-    copy.is_local = exists && !copy.is_of_target && has_same_ranges(r, m, saved->keyspace);
     buf_put(&x->copies, &copy, sizeof copy);
 }
 
@@ -82,18 +154,69 @@ static err_t plan_table(struct admin_request *r, const struct snapshot_manifest 
     if (t == NULL || (!exists && !table_traits(t)->is_in_backups))
         return fail_set(fail, ERR_NOT_FOUND, "%s does not contain the definition of the table %s",
                         m->directory, name);
-    TRY(restore_check_table(r, t, name, x->warnings, &x->shortfalls, fail));
-    names_add(&x->found, bytes_str(name));
-    names_add(&x->found, t->keyspace);
+    x->statements.was = *was;
+    TRY(restore_check_table(r, &x->statements, t, name, fail));
+    note(x, "found", bytes_str(name));
+    note(x, "found", t->keyspace);
     if (entry->shards.count && !t->is_system) /* even a new cluster has written to those */
-        add_copy(r, m, entry, t, exists);
+        add_copy(r, m, entry, t);
     if (exists)
         return OK;
-    x->statements.was = *was;
+    bool has_keyspace = schema_keyspace(x->statements.is, t->keyspace) != NULL;
+    x->lacks_grants |=
+        !restore_drops_find(&x->drops, *was, t->keyspace, has_keyspace ? t->name : BYTES_NULL);
     statements_add_table(&x->statements, t, t->keyspace, t->name);
     statements_add_views(&x->statements, t, t->keyspace);
-    json_array_append_new(x->made, json_string(name));
+    note(x, "made", bytes_str(name));
     return OK;
+}
+
+/* Notes by which tables the other nodes find their automatic snapshots of the same statement. Of a
+ * dropped keyspace, they may have tables of which this node had no rows. */
+static err_t note_kept(struct admin_request *r, const struct snapshot_manifest *m,
+                       struct schema **was, struct fail *fail)
+{
+    const struct restoring *x = r->state;
+    json_t *kept = json_member(x->step_args, "kept", json_object);
+    const struct table *t;
+    snapshot_tables_for_each (own, &m->tables)
+        json_object_set_new(kept, own->name,
+                            json_string(identity_of(r, own->id, own->incarnation)));
+    TRY(snapshot_read_schema(r, m, was, fail));
+    for (size_t i = 0; (t = schema_next_table(*was, NULL, &i));)
+        if (snapshot_is_of_dropped_keyspace(m, t->keyspace) &&
+            !permissions_original_of(x->statements.is, t))
+            json_object_set_new(kept, backup_table_of(t, &r->arena).name,
+                                json_string(identity_of(r, t->id, t->incarnation)));
+    return OK;
+}
+
+/* If the snapshot has no record of its ranges, the present ones stand in. */
+static struct snapshot_ranges ranges_of(struct admin_request *r, const struct snapshot_manifest *m,
+                                        struct bytes keyspace)
+{
+    static struct token_span all = {{INT64_MIN}, {INT64_MAX}};
+    const struct snapshot_ranges *then = snapshot_manifest_ranges(m, keyspace);
+    struct snapshot_ranges ranges =
+        then ? *then : snapshot_ranges_of(control_view(r->admin->control), keyspace, &r->arena);
+    if (then == NULL && admin_flag(r, "all_ranges"))
+        ranges.tokens = (struct token_set){.spans = &all, .count = 1};
+    return ranges;
+}
+
+static void note_parts(struct admin_request *r, const struct snapshot_manifest *m)
+{
+    const struct restoring *x = r->state;
+    struct names keyspaces = names_in(&r->arena);
+    snapshot_tables_for_each (t, &m->tables) {
+        struct bytes keyspace = snapshot_table_keyspace(t);
+        if (names_have(&keyspaces, keyspace))
+            continue;
+        names_add(&keyspaces, keyspace);
+        struct snapshot_ranges ranges = ranges_of(r, m, keyspace);
+        json_array_append_new(json_member(x->answer, "parts", json_array),
+                              snapshot_coverage_part(m, &ranges));
+    }
 }
 
 /* Returns false after a refusal. */
@@ -121,15 +244,23 @@ static err_t plan_manifest(struct admin_request *r, const struct snapshot_manife
     struct restoring *x = r->state;
     struct snapshot_tables wanted = snapshot_asked_tables(r, m);
     struct schema *was = NULL;
-    err_t err = OK;
+    const struct view *v = control_view(r->admin->control);
+    /* The node that relays a step has judged the masks, and may know more of the DROP. */
+    x->drops.is_copy_outdated = !is_step(r) && !(m->is_kept && m->has_grants) && m->cluster_id &&
+                                strcmp(m->cluster_id, uuid_text(v->cluster_id.b, &r->arena)) == 0;
+    err_t err = m->is_kept && !is_step(r) ? note_kept(r, m, &was, fail) : OK;
     for (size_t i = 0; err == OK && i < wanted.count; i++)
         err = plan_table(r, m, &wanted.items[i], &was, fail);
+    if (err == OK && was)
+        statements_add_access(&x->statements, NULL, v->access, false);
     if (was)
         schema_unref(was);
     TRY(err);
     snapshot_tables_remove_empty(&wanted);
     snapshot_tables_for_each (t, &wanted)
-        json_array_append_new(x->tables, json_string(t->name));
+        note(x, "tables", bytes_str(t->name));
+    add_number(x->answer, "snapshots", 1);
+    note_parts(r, m);
     x->is_unflushed |= wanted.count && m->is_unflushed;
     if (wanted.count)
         x->questions[x->questions_count++] =
@@ -141,55 +272,176 @@ static err_t plan_manifest(struct admin_request *r, const struct snapshot_manife
     return OK;
 }
 
+/* Removes the tables that are not of the statement whose snapshots the step is to restore. */
+static void keep_tables_of_statement(struct admin_request *r, struct snapshot_manifest *m,
+                                     const json_t *kept)
+{
+    size_t count = 0;
+    snapshot_tables_for_each (t, &m->tables) {
+        const char *wanted = m->is_kept ? text_at(kept, t->name) : NULL;
+        if (wanted && strcmp(wanted, identity_of(r, t->id, t->incarnation)) == 0)
+            m->tables.items[count++] = *t;
+    }
+    m->tables.count = count;
+}
+
+static err_t check_plan(struct admin_request *r, const char *tag, struct fail *fail)
+{
+    struct restoring *x = r->state;
+    err_t err = files(r)->check_listed(ctx_of(r), tag, fail);
+    if (!is_step(r) && number_at(x->answer, "snapshots") == 0)
+        return err != OK ? err : fail_set(fail, ERR_NOT_FOUND, "Snapshot %s does not exist", tag);
+    if (err != OK)
+        omit(r, "a directory of the snapshot", fail->message);
+    if (r->admin->node->access.authorizes && x->lacks_grants)
+        warn(x,
+             bytes_str("the permissions on what was created are not all known: grant them again"),
+             false);
+    TRY(permissions_check_statements(r, &x->statements, fail));
+    return x->statements.conflict ? fail_set(fail, ERR_ALREADY_EXISTS, "%s", x->statements.conflict)
+                                  : OK;
+}
+
+/* Returns false after a refusal. */
+static bool plan(struct admin_request *r, const char *tag)
+{
+    struct restoring *x = r->state;
+    struct snapshot_list all = snapshot_list_all(r->admin, &r->arena);
+    const json_t *kept = is_step(r) ? json_object_get(r->args, "kept") : NULL;
+    struct fail fail = {.arena = &r->arena};
+    err_t err = OK;
+    x->questions = arena_array(&r->arena, struct question, all.count);
+    snapshot_list_for_each (m, &all) {
+        if (kept)
+            keep_tables_of_statement(r, m, kept);
+        if (err != OK || (kept ? m->tables.count == 0 : strcmp(m->tag, tag) != 0))
+            continue;
+        if (!check_manifest(r, m))
+            return false;
+        err = plan_manifest(r, m, &fail);
+    }
+    if (err == OK)
+        err = check_plan(r, tag, &fail);
+    if (err != OK)
+        admin_refuse_err(r, err, fail.message);
+    return err == OK;
+}
+
+/* Begins the command or a step. Returns false after a refusal. */
+static bool begin(struct admin_request *r)
+{
+    const char *tag = admin_text(r, "tag"), *level = admin_text(r, "consistency");
+    enum consistency cl = CL_ALL;
+    if (!snapshot_has_files(r))
+        return false;
+    if (tag == NULL)
+        admin_refuse(r, 400, "Specify snapshot name");
+    else if (level && (!consistency_parse(bytes_str(level), &cl) || level_is_serial(cl)))
+        admin_refuse(r, 400, "%s is not a consistency level for writes", level);
+    else if (view_self(control_view(r->admin->control)) == NULL)
+        admin_refuse(
+            r, 409,
+            "this node is not a member of the cluster: restore the snapshot on one that is");
+    if (r->answered)
+        return false;
+    struct restoring *x = arena_new(&r->arena, struct restoring);
+    *x = (struct restoring){.statements = {.arena = &r->arena,
+                                           .is = control_view(r->admin->control)->schema,
+                                           .drops = &x->drops,
+                                           .are_views_optional = true,
+                                           .warnings = json_array(),
+                                           .created = json_object()},
+                            .drops = {r},
+                            .cl = cl,
+                            .began_ms = snapshot_now_ms(r->admin),
+                            .copies = buf_in(&r->arena),
+                            .step_args = json_copy(r->args),
+                            .answer = json_object()};
+    r->state = x;
+    r->clean_up = restoring_free;
+    if (!is_step(r)) {
+        json_object_del(x->step_args, "kept");
+        json_object_del(x->step_args, "first");
+        json_object_set_new(x->step_args, "began_ms", json_integer(x->began_ms));
+    }
+    x->began_ms = number_at(x->step_args, "began_ms");
+    return plan(r, tag);
+}
+
+static void make_next(struct admin_request *r)
+{
+    struct restoring *x = r->state;
+    const struct restore_statement *last = statements_at(&x->statements, x->statement - 1);
+    const struct restore_statement *next = statements_at(&x->statements, x->statement++);
+    if (last && last->purpose && r->answers[0].head.err != OK)
+        omit(r, last->purpose, r->answers[0].fail.message);
+    else if (last && admin_refuse_failed(r))
+        return;
+    else if (last && last->change.about_roles)
+        command_log_access(r, last->purpose);
+    if (next == NULL) {
+        x->after_statements(r);
+        return;
+    }
+    admin_ask_shard(r, 0, ADMIN_BACKUP_SCHEMA, NULL, make_next);
+    r->answers[0].data = bytes_of(&next->change, sizeof next->change);
+}
+
+/* --- The step canrestore ---------------------------------------------------------------------- */
+
+static void check_purges(struct admin_request *r)
+{
+    struct restoring *x = r->state;
+    struct restored_copies copies = copies_of(x);
+    struct fail fail = {.arena = &r->arena};
+    if (restore_purges_check(r, copies, &fail) != OK)
+        return admin_refuse_err(r, fail.err, fail.message);
+    for (size_t i = 0; i < copies.count; i++)
+        if (copies.items[i].is_first)
+            note(x, "first", bytes_str(copies.items[i].table));
+    json_object_del(x->answer, "parts");
+    admin_answer(r, json_incref(x->answer));
+}
+
+void route_canrestore(struct admin_request *r)
+{
+    if (begin(r))
+        restore_purges_ask(r, copies_of(r->state), check_purges);
+}
+
+/* --- The step restorepart --------------------------------------------------------------------- */
+
 /* The shards may write the rows themselves, without pointers. */
 static bool is_restored(struct admin_request *r, const struct table *base, const struct index *view)
 {
     const struct restoring *x = r->state;
     (void)view;
-    return names_have(&x->found, arena_printf(&r->arena, "%.*s.%.*s", BYTES_FMT(base->keyspace),
-                                              BYTES_FMT(base->name)));
+    return has(x->answer, "found", backup_table_of(base, &r->arena).name);
 }
 
-static void answer(struct admin_request *r)
+static void answer_step(struct admin_request *r)
 {
-    const struct restoring *x = r->state;
-    admin_answer(r, json_pack("{s:b,s:O,s:O,s:I,s:I,s:O}", "sent", x->has_sent, "made", x->made,
-                              "tables", x->tables, "rows", x->rows, "shortfalls",
-                              (json_int_t)x->shortfalls, "warnings", x->warnings));
+    admin_answer(r, json_incref(complete_answer(r->state)));
 }
 
-static struct bytes keyspace_of(const struct snapshot_table *t)
-{
-    return bytes_of(t->name, strcspn(t->name, "."));
-}
-
-static bool is_system(const struct view *v, struct bytes keyspace)
-{
-    const struct keyspace *ks = schema_keyspace(v->schema, keyspace);
-    return ks && ks->is_system;
-}
-
-/* If the snapshot has no record of its ranges, the present ones stand in. This node is a replica of
- * all such rows, so their restore does not have to depend on other nodes. */
+/* Only the single replica of its ranges may keep the rows to itself. */
 static void choose_routes(struct admin_request *r, struct question *q)
 {
     const struct restoring *x = r->state;
     const struct view *v = control_view(r->admin->control);
-    bool takes_all = admin_flag(r, "all_ranges");
-    struct snapshot_ranges *now = NULL;
+    struct snapshot_ranges *ranges = NULL;
     struct snapshot_route *route = q->asked.routes =
         arena_array(&r->arena, struct snapshot_route, q->asked.tables.count);
     snapshot_tables_for_each (t, &q->asked.tables) {
-        const struct snapshot_ranges *then = snapshot_manifest_ranges(q->manifest, keyspace_of(t));
-        if (then == NULL && (now == NULL || !bytes_equal_str(keyspace_of(t), now->keyspace))) {
-            now = arena_new(&r->arena, struct snapshot_ranges);
-            *now = snapshot_ranges_of(v, keyspace_of(t), &r->arena);
+        struct bytes keyspace = snapshot_table_keyspace(t);
+        if (ranges == NULL || !bytes_equal_str(keyspace, ranges->keyspace)) {
+            ranges = arena_new(&r->arena, struct snapshot_ranges);
+            *ranges = ranges_of(r, q->manifest, keyspace);
         }
-        bool needs_level = then || takes_all || admin_text(r, "consistency");
-        route->cl = needs_level && !is_system(v, keyspace_of(t)) ? (uint16_t)x->cl : CL_ONE;
-        if (!takes_all) {
-            route->tokens = then ? &then->tokens : &now->tokens;
-            route->digest = then ? then->digest : 0;
+        route->cl = is_system(v, keyspace) ? CL_ONE : (uint16_t)x->cl;
+        if (!admin_flag(r, "all_ranges")) {
+            route->tokens = &ranges->tokens;
+            route->digest = ranges->replicas_count == 1 ? ranges->digest : 0;
         }
         route++;
     }
@@ -201,74 +453,32 @@ static void report_routes(struct admin_request *r, const struct question *q)
     struct names left_out = names_in(&r->arena);
     for (size_t i = 0; i < q->asked.tables.count; i++) {
         const struct snapshot_table *t = &q->asked.tables.items[i];
-        x->has_sent |= q->asked.routes[i].has_sent;
+        add_number(x->answer, "sent", q->asked.routes[i].has_sent);
         if (q->asked.routes[i].has_left_out &&
-            !is_system(control_view(r->admin->control), keyspace_of(t)))
+            !is_system(control_view(r->admin->control), snapshot_table_keyspace(t)))
             names_add(&left_out, bytes_str(t->name));
     }
     if (left_out.count == 0)
         return;
-    x->shortfalls += q->manifest->ranges_count == 0;
-    json_array_append_new(
-        x->warnings,
-        json_sprintf("some rows of %s were left out, because %s", names_text(&left_out, &r->arena),
-                     q->manifest->ranges_count
-                         ? "the node had given up their token ranges before the snapshot"
-                         : "this node does not replicate them, and the snapshot is from a release "
-                           "that did not record its token ranges. If the ranges have moved since "
-                           "the snapshot, run the command again with --all-ranges"));
+    warn(x,
+         arena_printf(&r->arena, "some rows of %s were left out, because %s",
+                      names_text(&left_out, &r->arena),
+                      q->manifest->ranges_count
+                          ? "their node had given up their token ranges before the snapshot"
+                          : "their node does not replicate them, and the snapshot is from a "
+                            "release that did not record its token ranges. If the ranges have "
+                            "moved since the snapshot, run the command again with --all-ranges"),
+         q->manifest->ranges_count == 0);
 }
 
 static void report_purges(struct admin_request *r)
 {
-    struct restoring *x = r->state;
-    struct restored_copies copies = copies_of(x);
+    struct restored_copies copies = copies_of(r->state);
     for (size_t i = 0; i < copies.count; i++) {
         const char *warning = restore_purges_warning(r, &copies.items[i]);
-        if (warning == NULL)
-            continue;
-        json_array_append_new(x->warnings, json_string(warning));
-        x->shortfalls += !admin_flag(r, ALLOW_REAPPEARING);
+        if (warning)
+            warn(r->state, bytes_str(warning), !admin_flag(r, ALLOW_REAPPEARING));
     }
-}
-
-/* True if the node replicates tokens now that the snapshot does not cover. */
-static bool has_gained(struct admin_request *r, const struct snapshot_ranges *then)
-{
-    struct snapshot_ranges now =
-        snapshot_ranges_of(control_view(r->admin->control), bytes_str(then->keyspace), &r->arena);
-    struct token_set gained = token_set_combine(TOKENS_OF_FIRST_ALONE, &now.tokens, &then->tokens);
-    bool has_any = gained.count > 0;
-    token_set_free(&gained);
-    return has_any;
-}
-
-/* Running the command on every node does not reach the snapshots of nodes that have left. */
-static void report_departed(struct admin_request *r, const struct snapshot_manifest *m)
-{
-    struct restoring *x = r->state;
-    const struct view *v = control_view(r->admin->control);
-    struct names departed = names_in(&r->arena), keyspaces = names_in(&r->arena);
-    struct uuid id;
-    names_for_each (peer, &m->peers)
-        if (uuid_parse(bytes_str(peer), id.b) && view_member_by_id(v, &id) == NULL)
-            names_add(&departed, bytes_str(peer));
-    for (size_t i = 0; i < m->ranges_count; i++) {
-        const struct snapshot_ranges *then = &m->ranges[i];
-        struct bytes name = bytes_str(then->keyspace);
-        if (departed.count > then->replicas_count / 2 && names_have(&x->found, name) &&
-            !is_system(v, name) && has_gained(r, then))
-            names_add(&keyspaces, name);
-    }
-    if (keyspaces.count == 0)
-        return;
-    x->shortfalls++;
-    json_array_append_new(
-        x->warnings,
-        json_sprintf("rows of %s may be only in the snapshots of nodes that are no longer in the "
-                     "cluster: %s. Unless you have done so, copy their snapshots to any node and "
-                     "restore them there, or restore a cluster backup",
-                     names_text(&keyspaces, &r->arena), names_text(&departed, &r->arena)));
 }
 
 static void restore_next(struct admin_request *r);
@@ -279,7 +489,7 @@ static void restored(struct admin_request *r)
     if (admin_refuse_failed(r))
         return;
     for (uint32_t i = 0; i < r->answers_count; i++)
-        x->rows += (json_int_t)r->answers[i].number;
+        add_number(x->answer, "rows", (json_int_t)r->answers[i].number);
     report_routes(r, &x->questions[x->next++]);
     restore_next(r);
 }
@@ -290,10 +500,8 @@ static void restore_next(struct admin_request *r)
     struct fail fail = {.arena = &r->arena};
     if (x->next == x->questions_count) {
         report_purges(r);
-        snapshot_list_for_each (m, &x->manifests)
-            report_departed(r, m);
         /* A view may have got a directory in the meantime. */
-        directories_hold(r, is_restored, answer);
+        directories_hold(r, is_restored, answer_step);
         return;
     }
     choose_routes(r, &x->questions[x->next]);
@@ -306,39 +514,102 @@ static void restore_next(struct admin_request *r)
     snapshot_ask_shards(r, ADMIN_RESTORE, bytes_of(question, sizeof *question), restored);
 }
 
-static void omit(struct admin_request *r, const char *what, struct bytes why)
+static void begin_rows(struct admin_request *r)
 {
-    struct restoring *x = r->state;
-    x->shortfalls++;
-    json_array_append_new(
-        x->warnings,
-        json_of(arena_printf(&r->arena, "%s could not be restored: %.*s", what, BYTES_FMT(why))));
+    directories_hold(r, is_restored, restore_next);
 }
 
-static void make_next(struct admin_request *r)
+/* The flush that a snapshot did not wait for may still be adding rows to it. */
+void route_restorepart(struct admin_request *r)
 {
-    struct restoring *x = r->state;
-    const struct restore_statement *last = statements_at(&x->statements, x->statement - 1);
-    const struct restore_statement *next = statements_at(&x->statements, x->statement++);
-    if (last && last->purpose && r->answers[0].head.err != OK)
-        omit(r, last->purpose, r->answers[0].fail.message);
-    else if (last && admin_refuse_failed(r))
+    if (!begin(r))
         return;
-    if (next == NULL) {
-        directories_hold(r, is_restored, restore_next);
-        return;
-    }
-    admin_ask_shard(r, 0, ADMIN_BACKUP_SCHEMA, NULL, make_next);
-    r->answers[0].data = bytes_of(&next->change, sizeof next->change);
-}
-
-/* The flush that the snapshot did not wait for may still be adding rows to it. */
-static void restore_unflushed(struct admin_request *r)
-{
     struct restoring *x = r->state;
-    x->shortfalls++;
-    json_array_append_new(x->warnings, json_string(SNAPSHOT_UNFLUSHED_TEXT));
+    x->after_statements = begin_rows;
+    if (!x->is_unflushed)
+        return make_next(r);
+    warn(x, bytes_str(SNAPSHOT_UNFLUSHED_TEXT), true);
     admin_ask_shards(r, ADMIN_FLUSH, NULL, make_next);
+}
+
+/* --- The command ------------------------------------------------------------------------------ */
+
+static void ask_nodes(struct admin_request *r, const char *step, admin_route *then)
+{
+    const struct restoring *x = r->state;
+    relay_ask(r, step, admin_flag(r, "local") ? RELAY_TO_SELF : RELAY_TO_ALL,
+              json_incref(x->step_args), then);
+}
+
+/* Returns true after a refusal. A lower level accepts that nodes are down. */
+static bool refuse_failures(struct admin_request *r, const char *outcome)
+{
+    const struct restoring *x = r->state;
+    const char *failures = relay_failures(r, true), *advice = "";
+    if (failures == NULL && x->cl == CL_ALL) {
+        failures = relay_failures(r, false);
+        advice = ". To go on without these nodes, give a lower consistency level with -cl";
+    }
+    if (failures)
+        admin_refuse_err(r, ERR_UNAVAILABLE,
+                         arena_printf(&r->arena, "%s: %s%s", outcome, failures, advice));
+    return failures != NULL;
+}
+
+static void report_coverage(struct admin_request *r)
+{
+    struct restoring *x = r->state;
+    struct names partial = names_in(&r->arena);
+    const char *name;
+    json_t *value;
+    json_object_foreach(json_object_get(x->answer, "found"), name, value)
+    {
+        const char *dot = strchr(name, '.');
+        if (dot &&
+            !is_system(control_view(r->admin->control), bytes_of(name, (size_t)(dot - name))) &&
+            !snapshot_coverage_is_whole(json_object_get(relay_sum(r), "parts"), name))
+            names_add(&partial, bytes_str(name));
+    }
+    if (partial.count)
+        warn(x,
+             arena_printf(&r->arena,
+                          "rows of %s may be missing, because too few replicas of some token "
+                          "ranges have the snapshot. The others are down, are no longer in the "
+                          "cluster, have cleared it, or took none%s",
+                          names_text(&partial, &r->arena),
+                          json_object_get(x->step_args, "kept") ? " because they had no rows" : ""),
+             true);
+}
+
+static json_t *list_of(const json_t *answer, const char *set)
+{
+    json_t *list = json_array(), *value;
+    const char *text;
+    json_object_foreach(json_object_get(answer, set), text, value)
+        json_array_append_new(list, json_string(text));
+    return list;
+}
+
+static void nodes_restored(struct admin_request *r)
+{
+    struct restoring *x = r->state;
+    if (refuse_failures(r, "the restore is incomplete"))
+        return;
+    json_object_del(x->answer, "snapshots");
+    restorepart_merge(x->answer, (json_t *)relay_sum(r));
+    if (!admin_flag(r, "local"))
+        report_coverage(r);
+    const json_t *a = complete_answer(x);
+    admin_answer(r, json_pack("{s:b,s:o,s:o,s:I,s:I,s:I,s:o}", "sent", number_at(a, "sent") > 0,
+                              "made", list_of(a, "made"), "tables", list_of(a, "tables"), "rows",
+                              number_at(a, "rows"), "snapshots", number_at(a, "snapshots"),
+                              "shortfalls", number_at(a, "shortfalls"), "warnings",
+                              list_of(a, "warnings")));
+}
+
+static void restore_on_nodes(struct admin_request *r)
+{
+    ask_nodes(r, "restorepart", nodes_restored);
 }
 
 /* A keyspace without tables to take leaves no trace in a snapshot, so it may be named. */
@@ -348,110 +619,41 @@ static bool has_nothing_to_take(const struct schema *s, const char *keyspace)
     return ks && (ks->is_system || schema_next_table(s, ks, &(size_t){0}) == NULL);
 }
 
-static err_t check_found(struct admin_request *r, const char *argument, struct fail *fail)
+/* Returns true after a refusal. */
+static bool refuse_unknown(struct admin_request *r, const char *argument)
 {
-    const struct restoring *x = r->state;
     const char *const *names;
     size_t count = admin_list(r, argument, &names);
-    for (size_t i = 0; i < count; i++)
-        if (!names_have(&x->found, bytes_str(names[i])) &&
+    for (size_t i = 0; i < count && !r->answered; i++)
+        if (!has(relay_sum(r), "found", names[i]) &&
             !has_nothing_to_take(control_view(r->admin->control)->schema, names[i]))
-            return fail_set(fail, ERR_NOT_FOUND,
-                            "%s is not among the selected %s of the snapshot %s on this node, so "
-                            "nothing was restored",
-                            names[i], argument, admin_text(r, "tag"));
-    return OK;
+            admin_refuse(r, 404,
+                         "%s is not among the selected %s of the snapshot %s, so nothing was "
+                         "restored",
+                         names[i], argument, admin_text(r, "tag"));
+    return r->answered;
 }
 
-static err_t check_plan(struct admin_request *r, const char *tag, bool is_known, struct fail *fail)
+static void nodes_checked(struct admin_request *r)
 {
     struct restoring *x = r->state;
-    err_t err = files(r)->check_listed(ctx_of(r), tag, fail);
-    if (!is_known)
-        return err != OK ? err : fail_set(fail, ERR_NOT_FOUND, "Snapshot %s does not exist", tag);
-    if (err != OK)
-        omit(r, "a directory of the snapshot", fail->message);
-    TRY(check_found(r, "keyspaces", fail));
-    TRY(check_found(r, "tables", fail));
-    if (r->admin->node->access.authorizes && statements_at(&x->statements, 0))
-        json_array_append_new(
-            x->warnings,
-            json_string(
-                "a snapshot contains no permissions: grant them again on what was created"));
-    return permissions_check_statements(r, &x->statements, fail);
+    if (refuse_failures(r, "nothing was restored") || refuse_unknown(r, "keyspaces") ||
+        refuse_unknown(r, "tables"))
+        return;
+    json_t *first = json_object_get(relay_sum(r), "first");
+    if (first)
+        json_object_set(x->step_args, "first", first);
+    x->after_statements = restore_on_nodes;
+    make_next(r);
 }
 
-/* Of the snapshots of that tag; false after a refusal. */
-static bool find_wanted(struct admin_request *r, const char *tag)
-{
-    struct restoring *x = r->state;
-    struct snapshot_list all = snapshot_list_all(r->admin, &r->arena);
-    struct fail fail = {.arena = &r->arena};
-    err_t err = OK;
-    x->manifests.items = arena_array(&r->arena, struct snapshot_manifest, all.count);
-    x->questions = arena_array(&r->arena, struct question, all.count);
-    snapshot_list_for_each (m, &all) {
-        if (err != OK || strcmp(m->tag, tag) != 0)
-            continue;
-        x->manifests.items[x->manifests.count++] = *m;
-        if (!check_manifest(r, m))
-            return false;
-        err = plan_manifest(r, m, &fail);
-    }
-    if (err == OK)
-        err = check_plan(r, tag, x->manifests.count > 0, &fail);
-    if (err != OK)
-        admin_refuse_err(r, err, fail.message);
-    return err == OK;
-}
-
-static void check_purges(struct admin_request *r)
-{
-    struct restoring *x = r->state;
-    struct fail fail = {.arena = &r->arena};
-    if (restore_purges_check(r, copies_of(x), &fail) != OK)
-        admin_refuse_err(r, fail.err, fail.message);
-    else if (x->is_unflushed)
-        restore_unflushed(r);
-    else
-        make_next(r);
-}
-
-/* POST {"tag", "keyspaces": […], "tables": ["keyspace.table"], "consistency", "all_ranges",
- * "allow_reappearing_rows", "allow_unmasked_values"} → {"tables": [those that had rows], "made":
- * [those that were created], "rows", "sent": true if rows went to all of their replicas,
+/* POST {"tag", "keyspaces": […], "tables": ["keyspace.table"], "consistency": or ALL, "local": only
+ * this node's snapshot, "all_ranges", "allow_reappearing_rows", "allow_unmasked_values",
+ * "allow_missing_columns"} → {"tables": [those that had rows], "made": [those that were created],
+ * "rows": in all snapshots, "snapshots": their number, "sent": true if rows went to other nodes,
  * "shortfalls", "warnings": [texts]} */
 void route_restoresnapshot(struct admin_request *r)
 {
-    const char *tag = admin_text(r, "tag"), *level = admin_text(r, "consistency");
-    enum consistency cl = CL_QUORUM;
-    if (!snapshot_has_files(r))
-        return;
-    if (tag == NULL)
-        admin_refuse(r, 400, "Specify snapshot name");
-    else if (level && (!consistency_parse(bytes_str(level), &cl) || level_is_serial(cl)))
-        admin_refuse(r, 400, "%s is not a consistency level for writes", level);
-    else if (view_self(control_view(r->admin->control)) == NULL)
-        admin_refuse(
-            r, 409,
-            "this node is not a member of the cluster: restore the snapshot on one that is");
-    if (r->answered)
-        return;
-    struct restoring *x = arena_new(&r->arena, struct restoring);
-    *x = (struct restoring){.statements = {.arena = &r->arena,
-                                           .is = control_view(r->admin->control)->schema,
-                                           .are_views_optional = true,
-                                           .created = json_object()},
-                            .cl = cl,
-                            .began_ms = snapshot_now_ms(r->admin),
-                            .copies = buf_in(&r->arena),
-                            .found = names_in(&r->arena),
-                            .tables = json_array(),
-                            .made = json_array(),
-                            .warnings = json_array()};
-    x->statements.warnings = x->warnings;
-    r->state = x;
-    r->clean_up = restoring_free;
-    if (find_wanted(r, tag))
-        restore_purges_ask(r, copies_of(x), check_purges);
+    if (begin(r))
+        ask_nodes(r, "canrestore", nodes_checked);
 }

@@ -5,6 +5,7 @@
  * The snapshot is listed once its files are synced and its directory has its name. */
 #include "server/backup/commands/route_snapshot.h"
 
+#include "cql/access/resource.h"
 #include "cql/schema/describe/describe.h"
 #include "cql/schema/table_label.h"
 #include "cql/types/calendar.h"
@@ -255,10 +256,25 @@ static void record_ranges(struct admin_request *r, const struct view *v,
         if (snapshot_manifest_ranges(m, keyspace) == NULL)
             m->ranges[m->ranges_count++] = snapshot_ranges_of(v, keyspace, &r->arena);
     }
-    m->peers = names_in(&r->arena);
-    for (uint32_t i = 0; i < v->members_count; i++)
-        if (i != v->self)
-            names_add(&m->peers, bytes_str(uuid_text(v->members[i].host_id.b, &r->arena)));
+}
+
+static void record_grants(struct admin_request *r, const struct access *a,
+                          struct snapshot_manifest *m)
+{
+    struct buf all = buf_in(&r->arena);
+    for (uint32_t i = 0; a && i < a->roles_count; i++)
+        for (uint32_t k = 0; k < a->roles[i].grants_count; k++) {
+            const struct access_grant *g = &a->roles[i].grants[k];
+            if (!snapshot_has_dropped(m, resource_keyspace(g->resource),
+                                      resource_table(g->resource)))
+                continue;
+            struct snapshot_grant one = {arena_cstr(&r->arena, g->resource), a->roles[i].id,
+                                         g->permissions};
+            buf_put(&all, &one, sizeof one);
+        }
+    m->has_grants = true;
+    m->grants = (void *)all.p;
+    m->grants_count = all.n / sizeof *m->grants;
 }
 
 struct snapshot_manifest snapshot_manifest_new(struct admin_request *r, const struct view *v,
@@ -274,8 +290,11 @@ struct snapshot_manifest snapshot_manifest_new(struct admin_request *r, const st
                                   .expires_ms = ttl_ms ? ms + ttl_ms : 0,
                                   .shards_count = n->topology.shards,
                                   .ignore_msb = n->topology.ignore_msb,
+                                  .cluster_id = uuid_text(v->cluster_id.b, &r->arena),
                                   .tables = tables};
     record_ranges(r, v, &m);
+    if (snapshot_tag_is_of_drop(tag))
+        record_grants(r, v->access, &m);
     return m;
 }
 

@@ -129,11 +129,11 @@ static void add_function(struct statements *s, const struct user_function *f, st
 }
 
 /* Adds the types of a schema that the arguments of one of its functions use. */
-static void add_argument_types(struct statements *s, const struct user_function *f,
-                               struct bytes keyspace)
+static void add_argument_types(struct statements *s, const struct schema *last,
+                               const struct user_function *f, struct bytes keyspace)
 {
     const struct schema *from =
-        schema_function_signed(s->was, f->keyspace, f->signature) == f ? s->was : s->is;
+        schema_function_signed(s->was, f->keyspace, f->signature) == f ? s->was : last;
     size_t count;
     const struct user_type **types =
         describe_types_order(from, schema_keyspace(from, f->keyspace), s->arena, &count);
@@ -145,8 +145,8 @@ static void add_argument_types(struct statements *s, const struct user_function 
 
 /* A mask must be a function of its table's keyspace. Another function with the same signature might
  * reveal the values. */
-static void add_mask_function(struct statements *s, const struct user_function *f,
-                              struct bytes keyspace)
+static void add_mask_function(struct statements *s, const struct schema *last,
+                              const struct user_function *f, struct bytes keyspace)
 {
     const struct user_function *there = schema_function_signed(s->is, keyspace, f->signature);
     if (there && !bytes_equal(keyspace, f->keyspace) && !bytes_equal(there->body, f->body))
@@ -156,22 +156,24 @@ static void add_mask_function(struct statements *s, const struct user_function *
                           "function with that signature: drop it, or restore into another keyspace",
                           BYTES_FMT(f->keyspace), BYTES_FMT(f->signature), BYTES_FMT(keyspace))
                           .p;
-    add_argument_types(s, f, keyspace);
+    add_argument_types(s, last, f, keyspace);
     add_function(s, f, keyspace);
 }
 
 /* Gives a new table its masks, and adds their functions. */
 static void add_masks(struct statements *s, const struct table *t, struct table *copy)
 {
+    const struct schema *at_drop = restore_drops_schema(s->drops, s->was, t->keyspace, t->name);
     copy->columns = arena_array(s->arena, struct column, t->columns_count);
     for (uint16_t i = 0; i < t->columns_count; i++) {
         struct column *c = &copy->columns[i];
         *c = t->columns[i];
-        c->mask = permissions_mask_of_copy(s->is, t, c);
+        const struct schema *last = permissions_mask_of_copy(at_drop, t, c) ? at_drop : s->is;
+        c->mask = permissions_mask_of_copy(last, t, c);
         const struct user_function *f =
-            column_mask_function(c->mask == t->columns[i].mask ? s->was : s->is, t->keyspace, c);
+            column_mask_function(c->mask == t->columns[i].mask ? s->was : last, t->keyspace, c);
         if (f)
-            add_mask_function(s, permissions_function_of_copy(s->is, f), copy->keyspace);
+            add_mask_function(s, last, permissions_function_of_copy(last, f), copy->keyspace);
     }
 }
 
@@ -253,6 +255,7 @@ static void add_table_itself(struct statements *s, const struct table *t, struct
     copy.keyspace = keyspace;
     copy.name = name;
     if (s->is && !exists) {
+        copy.options.cdc = false; /* earlier releases took it, and ignored it */
         use_proven_limit(s, &copy);
         add_masks(s, t, &copy);
         struct restore_items_warnings lacks =
@@ -284,13 +287,15 @@ void statements_add_keyspace(struct statements *s, const struct keyspace *ks, st
     const struct user_function *f;
     const struct table *t;
     const struct mview *v;
+    const struct schema *last =
+        s->is ? restore_drops_schema(s->drops, s->was, ks->name, BYTES_NULL) : NULL;
     add_keyspace_itself(s, ks, name);
     for (size_t i = 0; i < types_count; i++)
         add_type(s, types[i], name);
     for (int aggregates = 0; aggregates < 2; aggregates++)
         for (size_t i = 0; (f = schema_next_function(s->was, ks, &i));)
             if (f->is_aggregate == aggregates)
-                add_function(s, s->is ? permissions_function_of_copy(s->is, f) : f, name);
+                add_function(s, last ? permissions_function_of_copy(last, f) : f, name);
     for (size_t i = 0; (t = schema_next_table(s->was, ks, &i));)
         if (table_traits(t)->is_in_backups)
             add_table_itself(s, t, name, t->name);

@@ -4,6 +4,7 @@
 #define SERVER_BACKUP_COMMANDS_STATEMENTS_H
 
 #include "cql/access/access.h"
+#include "server/backup/commands/restore_drops.h"
 #include "server/backup/rows/backup.h"
 
 struct restore_statement {
@@ -22,6 +23,11 @@ struct statements {
     /* The schema of the backup, and the present one. What exists is not altered: it gets no
      * comments and no grants. If `is` is NULL, the statements have no IF NOT EXISTS. */
     const struct schema *was, *is;
+    struct restore_drops *drops; /* is needed if `is` is set */
+    /* What becomes of the saved grants on a dropped object if they may have been revoked since. */
+    enum { OLD_GRANTS_CONFLICT, OLD_GRANTS_GIVEN, OLD_GRANTS_LEFT_OUT } old_grants;
+    /* The saved roles are of this cluster, so their ids tell whether a name has been reused. */
+    bool has_own_roles;
     /* NULL, or the replication of new keyspaces as a CQL map. */
     const char *replication;
     /* The rows are restored even if a view cannot be created. */
@@ -49,9 +55,9 @@ void statements_add_table(struct statements *s, const struct table *t, struct by
                           struct bytes name);
 void statements_add_views(struct statements *s, const struct table *t, struct bytes keyspace);
 /* Adds the grants on what has been created so far: those of the backup, or for a copy those of its
- * original (permissions.h). With with_roles it also adds the roles that are
- * missing, with all of their grants. Either snapshot of roles may be NULL. Returns how many roles
- * have such grants but do not exist. In statements_access.c. */
+ * original (permissions.h), or those that it had when it was dropped. With with_roles it also adds
+ * the roles that are missing, with all of their grants. Either snapshot of roles may be NULL.
+ * Returns how many roles have such grants but do not exist. In statements_access.c. */
 size_t statements_add_access(struct statements *s, const struct access *was,
                              const struct access *is, bool with_roles);
 /* Returns in what a role differs from the backup's role once the statements have run, such as

@@ -230,6 +230,56 @@ static void add_grants_on_copies(struct statements *s, const struct access *was,
     }
 }
 
+/* Returns the snapshot that has the grants on a resource from when it was dropped, or NULL. */
+static const struct snapshot_manifest *drop_of(const struct statements *s, struct bytes resource)
+{
+    struct bytes keyspace = resource_keyspace(resource);
+    const struct restore_drop *drop =
+        s->is && keyspace.p && !is_copied(s, resource)
+            ? restore_drops_find(s->drops, s->was, keyspace, resource_table(resource))
+            : NULL;
+    return drop ? drop->manifest : NULL;
+}
+
+static void add_grants_of_drops(struct statements *s, const struct access *is)
+{
+    const char *resource;
+    json_t *target;
+    json_object_foreach(s->created, resource, target)
+    {
+        const struct snapshot_manifest *m = drop_of(s, bytes_str(resource));
+        for (size_t i = 0; m && i < m->grants_count; i++) {
+            const struct access_role *role = access_role(is, m->grants[i].role);
+            if (role && strcmp(m->grants[i].resource, resource) == 0)
+                add_grant(s, role, m->grants[i].permissions, bytes_str(json_string_value(target)));
+        }
+    }
+}
+
+/* Decides on a saved grant to a role whose name exists. */
+static bool takes_saved_grant(struct statements *s, const struct access_role *saved,
+                              const struct access_role *now, struct bytes resource)
+{
+    if (s->is == NULL || is_new(s, saved) || bytes_is_null(resource_keyspace(resource)))
+        return true;
+    if (drop_of(s, resource) || s->old_grants == OLD_GRANTS_LEFT_OUT)
+        return false;
+    if (!s->has_own_roles || s->old_grants == OLD_GRANTS_GIVEN)
+        return true;
+    if (now->id != saved->id)
+        return false;
+    struct bytes object = own_name(s, resource);
+    if (s->drops->is_copy_outdated && !now->superuser && s->conflict == NULL)
+        s->conflict = (const char *)arena_printf(
+                          s->arena,
+                          "the grant on %.*s to %.*s may have been revoked since the backup, and "
+                          "this node has no snapshot of the DROP that tells. Choose --grants none, "
+                          "or --grants backup to give such grants again",
+                          BYTES_FMT(object), BYTES_FMT(saved->name))
+                          .p;
+    return true;
+}
+
 size_t statements_add_access(struct statements *s, const struct access *was,
                              const struct access *is, bool with_roles)
 {
@@ -249,21 +299,23 @@ size_t statements_add_access(struct statements *s, const struct access *was,
             add_role(s, "CREATE ROLE IF NOT EXISTS ", role);
     }
     for (uint32_t i = 0; i < count; i++) {
-        const struct access_role *role = &was->roles[i];
-        bool is_absent = !is_new(s, role) && access_role_named(is, role->name) == NULL,
-             has_grants = false;
+        const struct access_role *role = &was->roles[i], *now = access_role_named(is, role->name);
+        bool is_absent = !is_new(s, role) && now == NULL, has_grants = false;
         if (with_roles)
             add_memberships(s, was, is, role);
         for (uint32_t k = 0; k < role->grants_count; k++) {
             struct bytes target = target_of(s, role, role->grants[k].resource);
             has_grants |= !bytes_is_null(target);
-            if (!bytes_is_null(target) && !is_absent)
+            if (!bytes_is_null(target) && !is_absent &&
+                takes_saved_grant(s, role, now, role->grants[k].resource))
                 add_grant(s, role, role->grants[k].permissions, target);
         }
         absent_count += is_absent && has_grants;
     }
     for (uint32_t i = 0; is && i < is->roles_count; i++)
         add_grants_on_copies(s, was, &is->roles[i]);
+    if (is)
+        add_grants_of_drops(s, is);
     /* This comes last, because it changes the password that the caller needs for a retry. */
     if (replaced)
         add_role(s, "ALTER ROLE ", replaced);

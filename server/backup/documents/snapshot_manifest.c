@@ -60,6 +60,14 @@ static void ranges_members(struct codec *c, void *value)
     codec_u32(c, "replicas", &ranges->replicas_count);
 }
 
+static void grant_members(struct codec *c, void *value)
+{
+    struct snapshot_grant *g = value;
+    codec_text(c, "resource", &g->resource, NULL);
+    codec_u32(c, "role", &g->role);
+    codec_u32(c, "permissions", &g->permissions);
+}
+
 void snapshot_manifest_members(struct codec *c, void *value)
 {
     struct snapshot_manifest *m = value;
@@ -78,8 +86,10 @@ void snapshot_manifest_members(struct codec *c, void *value)
     codec_flag(c, "unflushed", &m->is_unflushed);
     if (codec_has(c, "ranges", m->ranges_count > 0))
         codec_map(c, "ranges", ranges_members, &m->ranges, &m->ranges_count);
-    if (codec_has(c, "peers", m->peers.count > 0))
-        codec_names(c, "peers", &m->peers, NULL);
+    if (codec_has(c, "cluster_id", m->cluster_id != NULL))
+        codec_text(c, "cluster_id", &m->cluster_id, NULL);
+    if (codec_has_noted(c, "grants", &m->has_grants))
+        codec_array(c, "grants", grant_members, &m->grants, &m->grants_count);
 }
 
 const struct snapshot_ranges *snapshot_manifest_ranges(const struct snapshot_manifest *m,
@@ -100,6 +110,28 @@ bool snapshot_manifest_decode(json_t *json, struct arena *a, struct snapshot_man
         if (*t->name == 0)
             return false;
     return text_at(json, "tag") && json_is_array(json_object_get(json, "tables"));
+}
+
+bool snapshot_tag_is_of_drop(const char *tag)
+{
+    return bytes_starts_with(bytes_str(tag), bytes_str("dropped-"));
+}
+
+/* The tag ends with the table's name if only one was dropped. */
+bool snapshot_is_of_dropped_keyspace(const struct snapshot_manifest *m, struct bytes keyspace)
+{
+    return snapshot_tag_is_of_drop(m->tag) && bytes_equal_str(keyspace, strrchr(m->tag, '-') + 1);
+}
+
+bool snapshot_has_dropped(const struct snapshot_manifest *m, struct bytes keyspace,
+                          struct bytes table)
+{
+    snapshot_tables_for_each (t, &m->tables)
+        if (bytes_equal(snapshot_table_keyspace(t), keyspace) &&
+            (snapshot_is_of_dropped_keyspace(m, keyspace) ||
+             bytes_equal_str(table, t->name + keyspace.n + 1)))
+            return true;
+    return false;
 }
 
 void snapshot_tables_remove_empty(struct snapshot_tables *tables)

@@ -20,11 +20,18 @@ struct snapshot_manifest {
     /* Releases up to 0.2.4 set this if the snapshot may lack the rows that were in memory. */
     bool is_unflushed;
     struct snapshot_tables tables;
-    /* The node's ranges in each keyspace, and the host ids of the other nodes. Snapshots of earlier
-     * releases have neither. */
+    /* The node's ranges in each keyspace. Snapshots of earlier releases have none. */
     struct snapshot_ranges *ranges;
     size_t ranges_count;
-    struct names peers;
+    const char *cluster_id; /* NULL in snapshots of earlier releases */
+    /* True if the schema and the grants are those of the moment of a DROP. The grants are those on
+     * all for which snapshot_has_dropped() is true. */
+    bool has_grants;
+    struct snapshot_grant {
+        const char *resource;
+        uint32_t role, permissions;
+    } *grants;
+    size_t grants_count;
 
     /* The remaining fields are not stored. They are set when a manifest is read. */
     const char *directory;
@@ -44,6 +51,18 @@ bool snapshot_manifest_decode(json_t *json, struct arena *a,
 /* Returns the recorded ranges of a keyspace, or NULL. */
 const struct snapshot_ranges *snapshot_manifest_ranges(const struct snapshot_manifest *m,
                                                        struct bytes keyspace);
+
+static inline struct bytes snapshot_table_keyspace(const struct snapshot_table *t)
+{
+    return bytes_of(t->name, strcspn(t->name, "."));
+}
+
+/* These tell by the tag of an automatic snapshot what it was taken for. */
+bool snapshot_tag_is_of_drop(const char *tag);
+bool snapshot_is_of_dropped_keyspace(const struct snapshot_manifest *m, struct bytes keyspace);
+/* True if the snapshot of a DROP has that table or all of its keyspace. The table may be null. */
+bool snapshot_has_dropped(const struct snapshot_manifest *m, struct bytes keyspace,
+                          struct bytes table);
 
 /* Removes the tables of which no shard has rows. */
 void snapshot_tables_remove_empty(struct snapshot_tables *tables);

@@ -55,8 +55,8 @@ struct snapshot_copy {
 };
 
 /* Which rows of a table are restored, and where they go. While the digest of the node's ranges is
- * the given one, the other replicas have snapshots of their own, so the shard writes only to its
- * own store. Otherwise it sends the rows to all of their replicas, as it does those of a backup. */
+ * the given one, which is not 0, the shard writes only to its own store. Otherwise it sends the
+ * rows to all of their replicas, as it does those of a backup. */
 struct snapshot_route {
     const struct token_set *tokens; /* NULL: all */
     uint64_t digest;
