@@ -74,6 +74,26 @@ def single(make_cluster):
     return made
 
 
+def test_turning_it_off_archives_the_last_writes(make_cluster, tmp_path):
+    cluster = make_cluster({'dc1': 2}, 'backup_log_interval=30s')
+    node, place = cluster.nodes[0], str(tmp_path)
+    session = cluster.session(node)
+    cluster.keyspace(session, 'ks', dc1=1)
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY)')
+    turn_on(node, place)
+    for k in range(50):
+        session.execute(f'INSERT INTO ks.t (k) VALUES ({k})')
+    nodetool(node, 'disablecontinuousbackup')
+    nodetool(node, 'restorebackup', '--into', 'ks.copy', place, 'ks.t')
+    assert len(rows(session, 'ks.copy')) == 50
+
+    turn_on(node, place)
+    cluster.kill(cluster.nodes[1])
+    clusters.eventually(lambda: 'DN ' in nodetool(node, 'status'))
+    assert '--force' in nodetool(node, 'disablecontinuousbackup', status=1)
+    assert 'Continuous backup: off' not in nodetool(node, 'backupstatus')
+
+
 def test_restored_tombstones_are_not_purged_at_once(single, tmp_path):
     """The inserts at the end stand for those that a later file of a long restore brings."""
     _, node, session = single()
@@ -109,7 +129,7 @@ def test_the_log_before_a_gap_brings_no_deleted_row_back(single, tmp_path):
     for k in 1, 2:
         session.execute(f'INSERT INTO ks.q (k) VALUES ({k})')
     wait_for_archive(node, time.time())
-    nodetool(node, 'disablecontinuousbackup')
+    nodetool(node, 'disablecontinuousbackup', '--force')
     # The same chunks again, as those of a node that has gone for good.
     logs, = tmp_path.glob('archive/*/logs/*')
     gone = logs.with_name('00000000-0000-4000-8000-000000000000')
@@ -165,13 +185,13 @@ def test_mistakes_are_undone(single, tmp_path):
     assert 'future' in restore(place, status=1, at=text_of(time.time() + 3600))
     assert '2027-01-05T14:03:00Z' in restore(place, status=1, at='yesterday')
     session.execute('TRUNCATE ks.t')
-    assert 'lacks the column w' in restore(place, 'ks.t', status=1)
+    assert 'column w of ks.t was dropped' in restore(place, 'ks.t', status=1)
     restore(place, 'ks.cut')
     assert rows(session, 'ks.cut') == before[2]
 
     session.execute('DROP KEYSPACE ks')
     session.execute('DROP KEYSPACE quick')
-    assert 'quick has durable_writes = false' in restore(place)
+    assert 'quick has durable_writes = false' in restore(place, status=2)
     assert [rows(session, t) for t in tables] == before
     assert rows(session, 'quick.t') == [(1,)]
     assert len(session.execute(
@@ -200,7 +220,7 @@ def test_a_state_that_is_ahead_of_the_log_is_no_damage(single, make_cluster, tmp
     ended = time.time() + 0.005
     for _ in range(2):  # the second round begins after the statements
         wait_for_archive(node, time.time() + 0.01 - 5)
-    nodetool(node, 'disablecontinuousbackup')
+    nodetool(node, 'disablecontinuousbackup', '--force')
 
     def copy_without(name, until):
         """Leaves out the rounds that have a part of the time from `began` to `until`."""
@@ -276,7 +296,7 @@ def test_bases_come_and_go(single, tmp_path):
     nodetool(node, 'restorebackup', '--time', moment(), '--into', 'ks.copy', place, 'ks.t')
     assert rows(session, 'ks.copy') == rows(session, 'ks.t')
 
-    nodetool(node, 'disablecontinuousbackup')
+    nodetool(node, 'disablecontinuousbackup', '--force')
     assert 'Continuous backup: off' in nodetool(node, 'backupstatus')
     clusters.eventually(lambda: 'running' not in nodetool(node, 'listbackups', place))
     for tag in bases(node, place):
@@ -356,7 +376,7 @@ def test_lost_archives(make_cluster, tmp_path):
     started = time.time()
     for each in cluster.nodes:
         wait_for_archive(each, started)
-    nodetool(node, 'disablecontinuousbackup')
+    nodetool(node, 'disablecontinuousbackup', '--force')
 
     def restore_without(lost, into, status=0):
         copy = shutil.copytree(place, tmp_path / into)

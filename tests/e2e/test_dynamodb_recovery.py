@@ -70,7 +70,7 @@ def test_a_request_succeeds_only_if_the_backup_does_what_it_asks(make_cluster, t
     assert recovery(db) == DISABLED
     assert 'durable_writes = true' in why_not(db)
     cql('ALTER KEYSPACE dynamodb WITH durable_writes = true')
-    nodetool(node, 'disablecontinuousbackup')
+    nodetool(node, 'disablecontinuousbackup', '--force')
     assert recovery(db) == DISABLED
     assert DAYS in why_not(db, False, RecoveryPeriodInDays=7)
     assert not cql('SELECT * FROM system_views.continuous_backup').rows

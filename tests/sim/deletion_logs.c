@@ -138,7 +138,7 @@ static void restore_moments(struct hunt *h)
         copies_command(h, "backup", continuous_backup());
     restore_moment(h, quiet_moment(h), "ks.after_purge");
     h->was_seen |= (restore_moment(h, h->before_deletion, "ks.before_deletion") & ROW(TARGET)) != 0;
-    operator_command(h->holder, "disablecontinuousbackup", json_object());
+    operator_command(h->holder, "disablecontinuousbackup", json_pack("{s:b}", "force", true));
 }
 
 const struct old_source source_archived_log = {

@@ -68,7 +68,7 @@ def measure(c: Course, node: Node, store: Store, latency_ms: int) -> str:
     store.refuses = False
     with c.step(f"commit log, {latency_ms} ms", c.options.rows):
         course.expect("the end of the log", store.is_quiet.wait(course.PATIENCE_S), True)
-    node.nodetool("disablecontinuousbackup")
+    node.nodetool("disablecontinuousbackup", "--force")
     store.objects.clear()
     return f"{latency_ms} ms: rows {base:.0f} MB/s, commit log {store.take_mb_per_s():.0f} MB/s"
 

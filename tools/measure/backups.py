@@ -37,7 +37,7 @@ def compare_writes(c: Course, node: Node) -> float:
         plain = overwrite(c, "overwrites", node)
         node.nodetool("backup", "--continuous", c.directory / "continuous")
         ratios.append(overwrite(c, "overwrites, with a continuous backup", node) / plain)
-        node.nodetool("disablecontinuousbackup")
+        node.nodetool("disablecontinuousbackup", "--force")
     return statistics.median(ratios)
 
 

@@ -164,6 +164,15 @@ bool continuous_is_sending(const struct admin *a, const char *id)
     return c && strcmp(c->setting->id, id) == 0 && c->progress.from_ms > 0;
 }
 
+int64_t continuous_hurry(struct admin *a)
+{
+    struct continuous *c = a->continuous;
+    if (!admin_is_archiving(a) || a->is_stopping)
+        return INT64_MAX;
+    admin_wake(c->log.request);
+    return c->log.problem ? INT64_MAX : c->progress.from_ms;
+}
+
 bool continuous_is_sending_state(const struct admin *a)
 {
     const struct continuous *c = a->continuous;

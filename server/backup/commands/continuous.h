@@ -38,6 +38,10 @@ bool continuous_is_sending(const struct admin *a, const char *id);
 /* True if this node knows a schema that it is about to archive. */
 bool continuous_is_sending_state(const struct admin *a);
 
+/* Has the log sent now. Returns up to when it has been sent, or INT64_MAX if waiting is useless
+ * because there is no continuous backup, or the location fails. */
+int64_t continuous_hurry(struct admin *a);
+
 /* --- For the two loops ------------------------------------------------------------------------ */
 
 /* The state of the cluster at an epoch, until it is sent. */

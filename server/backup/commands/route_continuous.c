@@ -2,6 +2,7 @@
 #include "server/backup/commands/route_continuous.h"
 
 #include "cql/base/amount.h"
+#include "server/admin/relay.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/continuous.h"
 #include "server/backup/documents/restorable.h"
@@ -13,6 +14,10 @@ enum {
     DECISION_US = 30 * 1000 * 1000,
     /* The first base begins so long after the decision, when the other nodes have heard of it. */
     SPREAD_US = 2 * 1000 * 1000,
+    HURRY_US = 250 * 1000,
+    /* So long may it take until this node hears how far the others have sent their logs. */
+    REPORTS_US = 10 * 1000 * 1000,
+    REPORTS_US_PER_NODE = 250 * 1000,
 };
 
 /* A proposal of a setting. */
@@ -195,11 +200,80 @@ static void await_end(struct admin_request *r)
         admin_answer(r, json_object());
 }
 
-/* POST → {}: the backups and the archive stay. */
+static void propose_end(struct admin_request *r)
+{
+    propose(r->admin, r->state = arena_new(&r->arena, struct proposing), bytes_str(""));
+    await_end(r);
+}
+
+/* The wait for the archive to have all writes from before a request. */
+struct tail {
+    int64_t moment_ms; /* which must become restorable */
+    struct mono_us deadline;
+};
+
+static struct tail *tail_new(struct admin_request *r)
+{
+    struct tail *x = r->state = arena_new(&r->arena, struct tail);
+    x->moment_ms = r->admin->now.wall.us / 1000 + BASE_MARGIN_MS;
+    return x;
+}
+
+static void await_sent(struct admin_request *r)
+{
+    const struct tail *x = r->state;
+    if (continuous_hurry(r->admin) >= x->moment_ms + SETTLE_MS)
+        admin_answer(r, json_object());
+    else
+        admin_sleep(r, (struct mono_us){r->admin->now.mono.us + HURRY_US}, await_sent);
+}
+
+/* GET → {}, when this node has sent as much of its log as a restore of the present moment needs, or
+ * has failed to. */
+void route_sendlog(struct admin_request *r)
+{
+    const struct admin *a = r->admin;
+    tail_new(r);
+    int64_t wait_us = admin_is_archiving(a) ? (BASE_MARGIN_MS + SETTLE_MS) * 1000 : 0;
+    admin_sleep(r, (struct mono_us){a->now.mono.us + wait_us}, await_sent);
+}
+
+static void await_restorable(struct admin_request *r)
+{
+    const struct tail *x = r->state;
+    const struct admin *a = r->admin;
+    struct continuous_health h;
+    if (!continuous_health(a, &r->arena, &h) || h.restorable_ms >= x->moment_ms)
+        propose_end(r);
+    else if (a->now.mono.us < x->deadline.us && !a->is_stopping)
+        admin_sleep(r, (struct mono_us){a->now.mono.us + HURRY_US}, await_restorable);
+    else
+        admin_refuse(r, 503,
+                     "the continuous backup stays on, because it lacks the newest writes. Try "
+                     "again, or give them up with --force. The cause: %s",
+                     h.problem    ? h.problem
+                     : !h.base_ms ? "its first base is not complete"
+                                  : "too few replicas have archived their commit logs");
+}
+
+/* A node of an earlier release sends its log at its usual time. */
+static void logs_sent(struct admin_request *r)
+{
+    struct tail *x = r->state;
+    const struct admin *a = r->admin;
+    x->deadline.us = a->now.mono.us + REPORTS_US +
+                     REPORTS_US_PER_NODE * (int64_t)control_view(a->control)->members_count +
+                     (relay_failures(r, true) ? a->options.log_interval_us : 0);
+    await_restorable(r);
+}
+
+/* POST {"force": do not wait for the newest writes} → {}. The backups and the archive stay. */
 void route_disablecontinuousbackup(struct admin_request *r)
 {
     if (!is_member(r))
         return;
-    propose(r->admin, r->state = arena_new(&r->arena, struct proposing), bytes_str(""));
-    await_end(r);
+    if (admin_flag(r, "force") || continuous_setting(r->admin, &r->arena) == NULL)
+        return propose_end(r);
+    tail_new(r);
+    relay_ask(r, "sendlog", RELAY_TO_ALL, json_object(), logs_sent);
 }
