@@ -208,6 +208,7 @@ static err_t write_manifest(struct admin_request *r, const struct metadata_loss 
                                                        a->options.auto_snapshot_ttl_us / 1000);
     view_unref(v);
     m.is_kept = true;
+    m.has_grants &= !loss->has_gap;
     m.created_ms = loss->at.us / 1000;
     struct buf schema = buf_in(&r->arena);
     schema_encode(loss->before->schema, &schema);

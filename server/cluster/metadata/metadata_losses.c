@@ -1,7 +1,7 @@
 /* See metadata_losses.h. The records have the keys "metadata/loss/0", "metadata/loss/1" and so on,
  * without a gap:
  *
- *     record = 1, at be64, is_truncation u8, count varint, { id of a table }, state
+ *     record = 1, at be64, flags u8, count varint, { id of a table }, state
  *     a free place = 0 */
 #include "server/cluster/features.h"
 #include "server/cluster/metadata/metadata_priv.h"
@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 enum { KEY_MAX = 32, PLACE_FREE = 0, RECORD_VERSION = 1 };
+enum { IS_TRUNCATION = 1, HAS_GAP = 2 };
 /* As the version of a state, it makes 0.2.4 say that a newer release has written the metadata. */
 enum { ROLLBACK_BAR = 0xff };
 
@@ -82,7 +83,7 @@ static err_t write_loss(struct metadata *m, const struct metadata_loss *x)
     buf_u8(&b, x->tables_count ? RECORD_VERSION : PLACE_FREE);
     if (x->tables_count) {
         buf_be64(&b, (uint64_t)x->at.us);
-        buf_u8(&b, x->is_truncation);
+        buf_u8(&b, (x->is_truncation ? IS_TRUNCATION : 0) | (x->has_gap ? HAS_GAP : 0));
         buf_varint(&b, x->tables_count);
         for (size_t i = 0; i < x->tables_count; i++)
             buf_put(&b, x->tables[i]->id.b, sizeof(struct uuid));
@@ -190,13 +191,14 @@ static bool is_pending(const struct losses *l, const struct table *t)
 }
 
 /* Returns false if the change loses no table that is not pending already. */
-static bool add_loss(struct metadata *m, struct metadata_state *before, const struct schema *after,
-                     bool skips, struct wall_us at)
+static bool add_loss(struct metadata *m, struct metadata_state *before,
+                     const struct metadata_state *after, struct wall_us at)
 {
     struct losses *l = &m->losses;
-    struct schema_changes c = schema_changes(before->schema, after);
+    bool has_gap = after->epoch != before->epoch + 1;
+    struct schema_changes c = schema_changes(before->schema, after->schema);
     struct buf tables = {0};
-    for (const struct table *t; next_lost(&c, skips, &t);)
+    for (const struct table *t; next_lost(&c, has_gap, &t);)
         if (!is_pending(l, t))
             buf_put(&tables, &t, sizeof t);
     if (tables.n == 0)
@@ -206,12 +208,13 @@ static bool add_loss(struct metadata *m, struct metadata_state *before, const st
     l->next_at.us = at.us - at.us % 1000 + 1000;
     struct metadata_loss x = {.before = metadata_state_ref(before),
                               .at = at,
+                              .has_gap = has_gap,
                               .tables = xmalloc(tables.n),
                               .tables_count = tables.n / sizeof *x.tables,
                               .place = free_place(l)};
     memcpy(x.tables, tables.p, tables.n);
     buf_free(&tables);
-    x.is_truncation = schema_table_by_id(after, &x.tables[0]->id) != NULL;
+    x.is_truncation = schema_table_by_id(after->schema, &x.tables[0]->id) != NULL;
     insert(l, x);
     return true;
 }
@@ -223,7 +226,7 @@ err_t metadata_losses_note(struct metadata *m, const struct metadata_state *next
         return OK;
     TRY(metadata_loss_forget(m, m->state->epoch, NULL, NULL));
     if (!m->o.takes_snapshots || m->state->schema == next->schema ||
-        !add_loss(m, m->state, next->schema, next->epoch != m->state->epoch + 1, m->now.wall))
+        !add_loss(m, m->state, next, m->now.wall))
         return OK;
     if (may_roll_back(m) && l->rollback == ROLLBACK_IS_UNKNOWN)
         TRY(write_rollback(m, ROLLBACK_IS_BARRED));
@@ -241,7 +244,9 @@ static err_t load_loss(struct metadata *m, uint32_t place, struct bytes value, s
     if (cur_ok(&c) && version == PLACE_FREE)
         return OK;
     struct metadata_loss x = {.at.us = (int64_t)cur_be64(&c), .place = place, .is_stored = true};
-    x.is_truncation = cur_u8(&c);
+    uint8_t flags = cur_u8(&c);
+    x.is_truncation = flags & IS_TRUNCATION;
+    x.has_gap = flags & HAS_GAP;
     uint64_t count = cur_varint(&c);
     bool is_good = cur_ok(&c) && version == RECORD_VERSION && count && m->state &&
                    count <= (size_t)(c.end - c.p) / sizeof(struct uuid);
@@ -273,7 +278,7 @@ static err_t load_rollback(struct metadata *m, struct bytes value, struct fail *
     TRY(metadata_state_decode(value, &before, fail));
     l->rollback_epoch = before->epoch;
     if (metadata_loss_of(m, before->epoch) == NULL)
-        add_loss(m, before, m->state->schema, false, m->o.now.wall);
+        add_loss(m, before, m->state, m->o.now.wall);
     metadata_state_unref(before);
     return OK;
 }

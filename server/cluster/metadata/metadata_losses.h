@@ -23,6 +23,8 @@ struct metadata_loss {
     /* When this node learned of it. */
     struct wall_us at;
     bool is_truncation;
+    /* The node skipped entries, so grants and masks may have changed after that state. */
+    bool has_gap;
     /* Tables of that state, at least one. */
     const struct table **tables;
     size_t tables_count;

@@ -666,6 +666,25 @@ static void test_a_snapshot_stays_pending_until_it_is_forgotten(void **state)
     restart_with_snapshots(c, 2);
     assert_int_equal(losses_count(n), 1);
     assert_false(control_due_loss(n->control, 0)->is_truncation);
+    assert_false(control_due_loss(n->control, 0)->has_gap);
+    end(c);
+}
+
+/* Its snapshot must not vouch for grants and masks. */
+static void test_a_loss_among_skipped_entries_says_so(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    struct member_node *n = begin_with_snapshots(c);
+    kill_node(c, 2);
+    UNTIL(c, !seen(c, 0, 2)->up, 20);
+    assert_int_equal(change(c, 0, "DROP TABLE k.t"), OK);
+    for (int i = 0; i < 300; i++) /* more entries than a node keeps */
+        assert_int_equal(change(c, 0, i % 2 ? "DROP TYPE k.u" : "CREATE TYPE k.u (a int)"), OK);
+    start(c, 2);
+    UNTIL(c, all_ready(c) && losses_count(n) == 1, 10);
+    restart_with_snapshots(c, 2);
+    assert_true(metadata_loss_at(n->control->metadata, 0)->has_gap);
     end(c);
 }
 
@@ -1796,6 +1815,7 @@ int main(void)
         cmocka_unit_test(test_a_minority_changes_nothing),
         cmocka_unit_test(test_who_was_away_catches_up_before_it_serves),
         cmocka_unit_test(test_a_snapshot_stays_pending_until_it_is_forgotten),
+        cmocka_unit_test(test_a_loss_among_skipped_entries_says_so),
         cmocka_unit_test(test_a_snapshot_is_taken_over_from_the_previous_release),
         cmocka_unit_test(test_a_stopping_node_leaves_a_drop_to_its_next_start),
         cmocka_unit_test(test_a_full_disk_catches_up_when_there_is_room),
