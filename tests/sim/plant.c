@@ -250,10 +250,12 @@ void __wrap_lane_send(struct lane *l, struct now now, struct message *m, struct 
         sim_delay_messages(sim_level_writer(), MOMENT_WRITE);
     if (planted == PLANT_LANE_EPOCH)
         m->epoch = 0;
-    if (lost_messages_include(m))
-        message_reply(out, m, ERR_TIMED_OUT);
-    else
-        __real_lane_send(l, now, m, out);
+    if (!lost_messages_include(m))
+        return __real_lane_send(l, now, m, out);
+    const struct message_write *w = container_of(m, struct message_write, head);
+    for (uint16_t i = 0; m->verb == VERB_WRITE && i < w->forward_count; i++)
+        message_reply(out, &w->forward[i]->head, ERR_TIMED_OUT);
+    message_reply(out, m, ERR_TIMED_OUT);
 }
 
 /* --- While replicas move only the old ones judge ---------------------------------------------- */

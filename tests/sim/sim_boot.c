@@ -529,6 +529,12 @@ static void describe_lent(const struct sim_node *n)
                s->log_out ? " log out" : "", s->flush_work ? " flush out" : "",
                file_scheduler_is_idle(&s->file) ? "" : " jobs", s->out.head ? " messages" : "",
                shard_runs_are_idle(s) ? "" : " runs", shard_parts_are_idle(s) ? "" : " parts");
+        list_for_each(it, &s->host.requests)
+        {
+            const struct request *r = container_of(it, struct request, link);
+            printf("      request of kind %d, %s, %u messages out\n", r->kind,
+                   r->answered ? "answered" : "not answered", r->refs);
+        }
     }
     if (!n->sim->options.oracle)
         printf("    control: %s\n", control_is_idle(n->machines.control) ? "idle" : "busy");

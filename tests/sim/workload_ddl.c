@@ -224,6 +224,9 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
     if (op->kind == PLACE) {
         s->counts.placed += sim_answer_is_ok(a);
         coverage_happen(sim_answer_is_ok(a) ? MIX(REPLICATION) : 0);
+        /* A raise from one replica waits for the end of an upgrade. */
+        if (a->code == CODE_INVALID && s->options.old_features && strstr(a->error, " feature"))
+            return false;
         if (a->code == CODE_INVALID || a->code == CODE_CONFIG ||
             (!sim_answer_is_ok(a) && !may_fail(s, op, a)))
             sim_fail(s, "%s: %s", op->text, a->error);
