@@ -362,7 +362,8 @@ bool replicas_can_wait_for(const struct replicas *all, uint32_t some)
     is.replication = is.next_replication;
     for (size_t i = 0; i < sizeof levels / sizeof *levels; i++)
         for (struct terms terms = {.cl = levels[i], .all = &is}; next_term(&terms, &t);)
-            if (votes(is.after, &t) >= t.needed && votes(is.after & ~some, &t) < t.needed && changes_in(all, t.dc))
+            if (votes(is.after, &t) >= t.needed && votes(is.after & ~some, &t) < t.needed &&
+                changes_in(all, t.dc))
                 return false;
     return true;
 }

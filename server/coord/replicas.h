@@ -273,7 +273,7 @@ bool level_may_be_sloppy(uint16_t cl, const struct replicas *all);
 bool replicas_may_lack(const struct replicas *all, uint32_t absent);
 
 /* True if a range can do without some of its replicas after a change: the others reach each quorum
- * that all of them reach. The quorum of a datacenter whose replicas stay the same does not count. */
+ * that all of them reach. The quorum of a datacenter with the same replicas does not count. */
 bool replicas_can_wait_for(const struct replicas *all, uint32_t some);
 
 /* Whom a read asks. */

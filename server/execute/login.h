@@ -53,8 +53,8 @@ struct message_password {
 struct access;
 struct view;
 /* Returns the hash to check the message's role and password against, in a. It is null if there is
- * no such role. With refuses_default it is also null for the password "cassandra" of that role or of
- * any superuser, because the first superuser may have got it by default. */
+ * no such role. With refuses_default it is also null for the password "cassandra" of that role or
+ * of any superuser, because the first superuser may have got it by default. */
 struct bytes login_hash(const struct access *roles, const struct message_password *m,
                         bool refuses_default, struct arena *a);
 /* Returns that refusal, with a message, while the node's roles may be out of date after a start. */

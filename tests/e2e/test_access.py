@@ -396,7 +396,8 @@ def test_a_revoke_that_leaves_the_permission_fails(make_node):
                  'CREATE ROLE team', 'CREATE ROLE ann', 'GRANT team TO ann',
                  'GRANT SELECT ON KEYSPACE ks TO team'):
         c.query(text)
-    for text in 'SELECT ON ks.t FROM team', 'ALL ON ks.t FROM team', 'SELECT ON KEYSPACE ks FROM ann':
+    for text in ('SELECT ON ks.t FROM team', 'ALL ON ks.t FROM team',
+                 'SELECT ON KEYSPACE ks FROM ann'):
         with pytest.raises(cqlwire.CqlError, match='not granted SELECT .* but has it through'):
             c.query(f'REVOKE {text}')
     c.query('REVOKE MODIFY ON ks.t FROM team')

@@ -195,7 +195,8 @@ static void test_two_changes_in_a_row(void **state)
             all.after = (1u << is.factor) - 1;
             all.count = (uint16_t)(was.factor > is.factor ? was.factor : is.factor);
             uint32_t present = (sets /= SETS) % SETS;
-            is_possible = present <= replicas_all(&all) && moves_may_sync(c.table->ks, &all, present, 0);
+            is_possible =
+                present <= replicas_all(&all) && moves_may_sync(c.table->ks, &all, present, 0);
             has = (has & present ? has | present : has) & all.after;
         }
         if (is_possible && __builtin_popcount(has) <= factors[2] / 2)
