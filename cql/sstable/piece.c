@@ -158,8 +158,7 @@ static void end_range(struct walk *w)
     w->range = DELETION_NONE;
 }
 
-/* Faults of old versions have left ranges that do not pair: each ends at the next marker, or with
- * its partition. */
+/* Faults of old Cassandra versions have left markers that do not pair up. */
 static err_t take_marker(struct walk *w, const struct layout_item *item)
 {
     struct cur c = cur_of(item->body);
@@ -275,10 +274,10 @@ static err_t convert(struct walk *w, struct bytes piece)
                         "its data is damaged, in or after the partition of token %lld",
                         (long long)w->token.value);
     if (w->has_bad_ranges)
-        buf_printf(
-            &x->warning,
-            "%srange tombstone markers do not pair up: each range ends where the next one starts",
-            x->warning.n ? "; " : "");
+        return fail_set(x->fail, ERR_CORRUPT,
+                        "its range tombstone markers do not pair up, in or before the partition of "
+                        "token %lld, so it is unknown which rows are deleted",
+                        (long long)w->token.value);
     w->out->warning = buf_bytes(&x->warning);
     return err;
 }

@@ -98,7 +98,7 @@ struct bytes config_help(struct arena *a)
     }
     buf_put_str(&b, "\nOther Cassandra options:\n\n"
                     "These options are accepted but have no effect. The node refuses to start if "
-                    "one of them enables a\nsecurity feature that Helenus does not support.\n\n");
+                    "one of them enables a\nprotection that Helenus does not support.\n\n");
     size_t column = 0;
     for (int i = 0; i < OPTIONS_COUNT; i++)
         if (!options[i].works)
@@ -197,7 +197,7 @@ struct bytes config_print(const struct config_values *v, struct arena *a)
     }
     buf_put_str(&b, "\n# --- Other Cassandra options ---\n\n"
                     "# These options are accepted but have no effect. The node refuses to start if "
-                    "one of them enables a\n# security feature that Helenus does not support.\n");
+                    "one of them enables a\n# protection that Helenus does not support.\n");
     before = "";
     for (int i = 0; i < OPTIONS_COUNT; i++) {
         if (options[i].works)

@@ -293,10 +293,10 @@ def test_a_partition_of_many_pieces(node, tmp_path):
         write.write(tmp_path / 'ks/t', number, data)
     assert migrate(node, tmp_path / 'ks').startswith('2501 rows')
     assert numbers(c, 'SELECT c FROM ks.t') == [*range(1, 2000, 2), *range(2002, 3000, 2), 5000]
-    # A range that does not end does so with its partition.
+    # A range that does not end deletes nothing.
     write.write(tmp_path / 'open', 1, write.partition(1) + write.marker(1, 2, 10) + write.END)
-    assert 'markers do not pair up' in nodetool(node, 'import', 'ks', 't', tmp_path / 'open')
-    assert numbers(c, 'SELECT c FROM ks.t') == [1]
+    assert 'do not pair up' in nodetool(node, 'import', 'ks', 't', tmp_path / 'open', status=1)
+    assert len(numbers(c, 'SELECT c FROM ks.t')) == 1500
 
 
 @pytest.mark.slow

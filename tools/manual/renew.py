@@ -108,8 +108,8 @@ option is not set by default. A guardrail threshold that is not set is not check
 {contents}
 {tables}## Refused
 
-These Cassandra options enable security features that Helenus does not support. The node refuses to
-start if one of them is enabled.
+These Cassandra options enable protections that Helenus does not support. The node refuses to start
+if one of them is enabled.
 
 {by_reason("Options", having("REFUSED"))}
 ## Without effect

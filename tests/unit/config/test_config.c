@@ -639,7 +639,7 @@ static void test_what_is_not_promised_is_taken(void **state)
     path = write_file("audit_logging_options:\n  enabled: false\n  audit_logs_dir: /x\n"
                       "transparent_data_encryption_options:\n  enabled: off\n  cipher: x\n"
                       "role_manager:\n  class_name: CassandraRoleManager\n"
-                      "drop_keyspace_enabled: false\nincremental_backups: true\n"
+                      "drop_keyspace_enabled: false\nincremental_backups: false\n"
                       "client_encryption_options:\n  enabled: false\n  optional: true\n"
                       "write_consistency_levels_disallowed: [ANY]\n"
                       "minimum_replication_factor_fail_threshold: 2\n");
