@@ -50,6 +50,15 @@ struct arena *arena_child(struct arena *parent)
     return (struct arena *)c->data;
 }
 
+size_t arena_held_bytes(const struct arena *a)
+{
+    size_t bytes = 0;
+    for (const struct arena_chunk *c = a->chunk; c; c = c->next)
+        bytes += sizeof *c + (c->size == CHILD ? sizeof *a + arena_held_bytes((const void *)c->data)
+                                               : c->size);
+    return bytes;
+}
+
 void arena_init(struct arena *a, size_t chunk_bytes)
 {
     *a = (struct arena){.chunk_bytes = chunk_bytes ? chunk_bytes : ARENA_CHUNK_BYTES_DEFAULT};

@@ -53,6 +53,9 @@ struct bytes arena_printf(struct arena *a, const char *fmt, ...)
 #define arena_new(a, T)          ((T *)arena_zalloc((a), 1, sizeof(T)))
 #define arena_array(a, T, count) ((T *)arena_zalloc((a), (count), sizeof(T)))
 
+/* The memory that the arena and its children hold. The time is linear in their chunks. */
+size_t arena_held_bytes(const struct arena *a);
+
 /* Bytes handed out since init or reset. */
 static inline size_t arena_bytes(const struct arena *a)
 {

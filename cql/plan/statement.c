@@ -359,6 +359,11 @@ err_t statement_compile(struct bytes text, struct schema *schema, struct bytes k
     return compile_new(text, schema, keyspace, zones, OF_CLIENT, out, fail);
 }
 
+size_t statement_bytes(const struct statement *s)
+{
+    return s ? sizeof *s + arena_held_bytes(&s->arena) + statement_bytes(s->base) : 0;
+}
+
 err_t statement_compile_of_view(struct bytes text, struct schema *schema, const struct zones *zones,
                                 struct statement **out, struct fail *fail)
 {

@@ -113,6 +113,8 @@ err_t statement_compile_own(struct bytes text, struct schema *schema, struct sta
                             struct fail *fail) MUST_USE;
 struct statement *statement_ref(struct statement *s);
 void statement_unref(struct statement *s);
+/* The memory that the statement holds, without its schema. */
+size_t statement_bytes(const struct statement *s);
 /* These give the tables of the parts of a MODIFY, BATCH or TRANSACTION, one for each part. */
 static inline size_t statement_tables_count(const struct statement *s)
 {

@@ -412,10 +412,7 @@ static uint32_t bound_of(const struct config_values *v, const char *name)
 
 static void set_clients(const struct config_values *v, struct config *c)
 {
-    enum { PREPARED_BYTES = 4096 };
     c->limits.refuses_transactions = config_number(v, "accord.enabled") == 0;
-    c->limits.prepared_max =
-        (uint32_t)(config_number(v, "prepared_statements_cache_size") / PREPARED_BYTES);
     c->connections_max = bound_of(v, "native_transport_max_concurrent_connections");
     c->connections_per_ip_max = bound_of(v, "native_transport_max_concurrent_connections_per_ip");
 }
@@ -594,6 +591,7 @@ void config_fit_memory(struct config_values *v, uint64_t memory_bytes, uint32_t 
     } shares[] = {
         {"memtable_heap_space", 4},
         {"vector_index_memory", 8},
+        {"prepared_statements_cache_size", 16},
         {"native_transport_max_request_data_in_flight", 8},
         {"internode_application_send_queue_reserve_global_capacity", 8},
         {"internode_application_receive_queue_reserve_global_capacity", 8},

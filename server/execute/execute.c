@@ -160,8 +160,7 @@ void execute_query(struct request *r, const struct request_query *q)
         bytes_is_null(q->params.keyspace) ? r->caller->keyspace : q->params.keyspace;
     err_t err = check_page_size(r, &q->params);
     if (err == OK)
-        err = statement_compile(q->text, r->host->schema, keyspace, r->host->zones, &r->statement,
-                                &r->fail);
+        err = request_compile(r, q->text, keyspace, &r->statement);
     if (r->trace)
         trace_query(r, q, err);
     if (err == OK) {

@@ -31,7 +31,7 @@ struct request_limits {
     size_t node_memory_bytes;         /* what memory_left begins with; 0 without it */
     struct node_admission *admission; /* see admission.h; NULL without a node */
     uint32_t descriptors_max;         /* that the connections of clients may have; 0: no limit */
-    uint32_t prepared_max;            /* statements kept on a shard */
+    size_t prepared_bytes_max;        /* of the prepared statements of a shard */
     int64_t read_timeout_us, range_timeout_us, write_timeout_us, truncate_timeout_us,
         request_timeout_us;
     int64_t cas_timeout_us;     /* cas_contention_timeout; 0: Cassandra's */
@@ -116,7 +116,7 @@ struct execute_host {
     uint32_t paused_count;
     uint32_t callers_count, requests_count, free_requests_count;
     /* About how much memory requests in flight hold, their results included. */
-    size_t requests_bytes;
+    size_t requests_bytes, prepared_bytes;
     size_t callers_bytes;    /* held by connections: unfinished input, unsent output */
     size_t large_bytes;      /* of large requests: being received, or not answered yet */
     size_t leased_bytes;     /* taken from limits->memory_left, see execute_has_room() */

@@ -97,14 +97,26 @@ static void warn_of_use(struct request *r, const struct prepared_form *f)
     value_put(&r->warnings, buf_bytes(&text));
 }
 
+static err_t check_size(struct request *r)
+{
+    size_t most = r->host->limits->prepared_bytes_max;
+    size_t bytes = prepared_bytes(r->prepare->form.text, r->prepare->keyspace, r->statement);
+    return bytes <= most ? OK
+                         : fail_set(&r->fail, ERR_INVALID,
+                                    "Prepared statement of size %zu bytes is larger than allowed "
+                                    "maximum of %zu MB (prepared_statements_cache_size)",
+                                    bytes, most >> 20);
+}
+
 /* Compiles r's statement and hands it to all shards; their answers lead to prepare_respond(). */
 static void prepare(struct request *r)
 {
     struct execute_host *h = r->host;
     struct preparation *p = r->prepare;
     struct prepared_form *f = &p->form;
-    err_t err =
-        statement_compile(f->text, h->schema, p->keyspace, h->zones, &r->statement, &r->fail);
+    err_t err = request_compile(r, f->text, p->keyspace, &r->statement);
+    if (err == OK)
+        err = check_size(r);
     if (r->trace && f->statement == NULL) /* This is the first attempt. */
         trace_prepare(r, f->text, err);
     if (err != OK) {

@@ -21,6 +21,7 @@ struct prepared {
     uint64_t suspects_last;       /* none of those is newer; 0: it never had another shape */
     uint64_t binds_hash;          /* of the bind variables of that shape */
     uint64_t binds_suspects_last; /* like suspects_last, for the last change of those */
+    size_t bytes;                 /* its part of the host's prepared_bytes */
     struct bytes text, keyspace;  /* malloc'ed; keyspace is null when the statement is qualified */
 };
 
@@ -53,6 +54,12 @@ struct read_met {
 /* Returns that for the read in hand and those that it has followed. */
 struct read_met request_met(const struct request *r);
 /* Takes over a reference to a statement until the request is done. */
+/* Counts memory that r holds until its end. Returns false if that overdraws the shard's budget, in
+ * which case later requests wait. */
+bool request_charge(struct request *r, size_t bytes);
+/* Like statement_compile(), and charges the statement to r. */
+err_t request_compile(struct request *r, struct bytes text, struct bytes keyspace,
+                      struct statement **out) MUST_USE;
 void request_keep_statement(struct request *r, struct statement *s);
 /* Answers with an error if somebody still waits for it. request_done() then ends the request. */
 void request_fail(struct request *r, err_t err);
@@ -89,6 +96,8 @@ static inline uint64_t prepared_user(const struct caller *c)
 struct prepared *prepared_find(struct execute_host *h, struct bytes id);
 /* Takes over what a PREPARE made, unless what is there is of a newer schema. Text and keyspace are
  * copied. */
+/* The memory that the cache holds for a statement, which may be NULL. */
+size_t prepared_bytes(struct bytes text, struct bytes keyspace, const struct statement *s);
 void prepared_put(struct execute_host *h, const struct prepared_form *f);
 void prepared_free(struct execute_host *h, struct prepared *p);
 /* Compiles p again if the schema has moved on. Returns false when p is stale: whoever executes it

@@ -86,8 +86,7 @@ static bool charge(struct request *r, size_t bytes)
         if (bytes == 0)
             return true;
     }
-    r->bytes_charged += bytes;
-    return execute_charge(r->host, bytes);
+    return request_charge(r, bytes);
 }
 
 static err_t sink_consume(void *ctx, struct bytes result, bool more, bool *want_more)

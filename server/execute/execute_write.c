@@ -324,7 +324,7 @@ void execute_write_reply(struct request *r, struct message *m)
 static err_t batch_parts(struct request *r, const struct request_batch *b,
                          struct modify_part *parts, struct bytes keyspace)
 {
-    struct execute_host *h = r->host;
+    size_t compiled_bytes = 0;
     for (uint16_t i = 0; i < b->count; i++) {
         const struct batch_item *item = &b->items[i];
         struct statement *s;
@@ -334,10 +334,17 @@ static err_t batch_parts(struct request *r, const struct request_batch *b,
             s = statement_ref(p->statement);
         } else {
             r->text = item->text_or_id; /* The audit log needs the text that an error quotes. */
-            TRY(statement_compile(item->text_or_id, h->schema, keyspace, h->zones, &s, &r->fail));
+            TRY(request_compile(r, item->text_or_id, keyspace, &s));
             r->text = BYTES_NULL;
+            compiled_bytes += statement_bytes(s);
         }
         request_keep_statement(r, s);
+        if (compiled_bytes > r->host->limits->memory_bytes_max)
+            return fail_set(&r->fail, ERR_INVALID,
+                            "The statements of this batch need more than the %zu MiB that "
+                            "native_transport_max_request_data_in_flight gives a shard. Prepare "
+                            "them, or send smaller batches",
+                            r->host->limits->memory_bytes_max >> 20);
         if (s->kind != STATEMENT_MODIFY)
             return fail_set(&r->fail, ERR_INVALID,
                             "Invalid statement in batch: only UPDATE, INSERT and DELETE statements "

@@ -1,5 +1,5 @@
 /* Prepared statements of a shard: found by id, compiled again when the schema has moved on,
- * forgotten least recently used first.
+ * forgotten least recently used first when they hold more than the cache's size in bytes.
  *
  * A schema change may give a statement other result columns or other bind variables, while clients
  * go on with those that they were told: they would misread rows and write bytes of the wrong type.
@@ -70,10 +70,19 @@ struct prepared *prepared_find(struct execute_host *h, struct bytes id)
 
 /* --- Shapes ----------------------------------------------------------------------------------- */
 
+size_t prepared_bytes(struct bytes text, struct bytes keyspace, const struct statement *s)
+{
+    return sizeof(struct prepared) + text.n + keyspace.n + statement_bytes(s);
+}
+
 /* Takes over the reference to the statement, which may be NULL. */
-static void set_statement(struct prepared *p, struct statement *s, struct schema *schema)
+static void set_statement(struct execute_host *h, struct prepared *p, struct statement *s,
+                          struct schema *schema)
 {
     struct schema *before = p->schema;
+    h->prepared_bytes -= p->bytes;
+    p->bytes = prepared_bytes(p->text, p->keyspace, s);
+    h->prepared_bytes += p->bytes;
     if (s != p->statement)
         statement_unref(p->statement);
     p->statement = s;
@@ -83,7 +92,7 @@ static void set_statement(struct prepared *p, struct statement *s, struct schema
 
 static void make_stale(struct execute_host *h, struct prepared *p)
 {
-    set_statement(p, NULL, NULL);
+    set_statement(h, p, NULL, NULL);
     p->shape = ++h->shapes;
 }
 
@@ -92,7 +101,7 @@ bool prepared_refresh(struct execute_host *h, struct prepared *p)
     if (p->statement == NULL || p->schema == h->schema)
         return p->statement != NULL;
     if (statement_fits(p->statement, h->schema)) {
-        set_statement(p, p->statement, h->schema);
+        set_statement(h, p, p->statement, h->schema);
         return true;
     }
     struct arena a;
@@ -112,7 +121,7 @@ bool prepared_refresh(struct execute_host *h, struct prepared *p)
         make_stale(h, p);
         return false;
     }
-    set_statement(p, fresh, h->schema);
+    set_statement(h, p, fresh, h->schema);
     return true;
 }
 
@@ -137,10 +146,6 @@ static void take_shape(struct execute_host *h, struct prepared *p, const struct 
 
 static struct prepared *add(struct execute_host *h, const struct prepared_form *f)
 {
-    if (h->prepared.count >= h->limits->prepared_max && !list_empty(&h->prepared_lru)) {
-        prepared_free(h, container_of(h->prepared_lru.next, struct prepared, lru));
-        h->counters.prepared_evicted++;
-    }
     struct prepared *p = xcalloc(1, sizeof *p);
     memcpy(p->id, f->id, sizeof p->id);
     memcpy(p->metadata_id, f->metadata_id, sizeof p->metadata_id);
@@ -162,14 +167,19 @@ void prepared_put(struct execute_host *h, const struct prepared_form *f)
     else if (p->statement && p->schema == h->schema && f->statement->schema != h->schema)
         return;
     take_shape(h, p, f);
-    set_statement(p, statement_ref(f->statement), f->statement->schema);
+    set_statement(h, p, statement_ref(f->statement), f->statement->schema);
+    while (h->prepared_bytes > h->limits->prepared_bytes_max && h->prepared_lru.next != &p->lru) {
+        prepared_free(h, container_of(h->prepared_lru.next, struct prepared, lru));
+        h->counters.prepared_evicted++;
+    }
 }
 
 void prepared_free(struct execute_host *h, struct prepared *p)
 {
     map_del(&h->prepared, bytes_of(p->id, sizeof p->id));
     list_remove(&p->lru);
-    set_statement(p, NULL, NULL);
+    set_statement(h, p, NULL, NULL);
+    h->prepared_bytes -= p->bytes;
     free((void *)p->text.p);
     free((void *)p->keyspace.p);
     free(p);

@@ -54,6 +54,20 @@ struct request *request_new(struct caller *c, size_t bytes)
     return r;
 }
 
+bool request_charge(struct request *r, size_t bytes)
+{
+    r->bytes_charged += bytes;
+    return execute_charge(r->host, bytes);
+}
+
+err_t request_compile(struct request *r, struct bytes text, struct bytes keyspace,
+                      struct statement **out)
+{
+    TRY(statement_compile(text, r->host->schema, keyspace, r->host->zones, out, &r->fail));
+    (void)request_charge(r, statement_bytes(*out));
+    return OK;
+}
+
 void request_keep_statement(struct request *r, struct statement *s)
 {
     struct kept_statement *k = arena_new(&r->arena, struct kept_statement);

@@ -12,7 +12,7 @@ static struct request_limits limits = {.frame_bytes_max = 1 << 16,
                                        .output_bytes_max = 1 << 20,
                                        .requests_max = 64,
                                        .memory_bytes_max = 1 << 20,
-                                       .prepared_max = 10,
+                                       .prepared_bytes_max = 128 * 1024,
                                        .request_timeout_us = 1000000};
 static struct execute_access rules = {
     .authenticates = true, .authorizes = true, .passwords_count = 2};

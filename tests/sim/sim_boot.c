@@ -97,7 +97,7 @@ void sim_node_init(struct sim *s, uint32_t index)
                    .output_bytes_max = 1 << 20,
                    .requests_max = 64,
                    .memory_bytes_max = 4 << 20,
-                   .prepared_max = 20,
+                   .prepared_bytes_max = 256 * 1024,
                    .read_timeout_us = 5000000,
                    .range_timeout_us = 10000000,
                    .write_timeout_us = 2000000,

@@ -16,7 +16,7 @@
 
 static struct topology topology = {.shards = 1, .ignore_msb = 8};
 static struct request_limits limits = {.memory_bytes_max = 1 << 20,
-                                       .prepared_max = 10,
+                                       .prepared_bytes_max = 128 * 1024,
                                        .batches = BATCH_LIMITS_DEFAULT,
                                        .functions = {.fail_us = 1000000}};
 static struct execute_host host;

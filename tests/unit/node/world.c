@@ -99,7 +99,7 @@ void world_start(struct world *w)
                    .output_bytes_max = 1 << 20,
                    .requests_max = 64,
                    .memory_bytes_max = 1 << 20,
-                   .prepared_max = 10,
+                   .prepared_bytes_max = 128 * 1024,
                    .read_timeout_us = 5000000,
                    .range_timeout_us = 10000000,
                    .write_timeout_us = 2000000,
