@@ -234,9 +234,22 @@ err_t metadata_follow_schema(struct metadata_state *s, const struct schema *befo
     return err == OK ? OK : unfit(fail, "too many changes of membership wait");
 }
 
-void metadata_keep_spares(struct metadata_state *s)
+static bool loses_spares(const struct schema *before, const struct schema *after)
+{
+    const struct keyspace *ks;
+    for (size_t i = 0; (ks = schema_next_keyspace(after, &i));) {
+        const struct keyspace *was = schema_keyspace(before, ks->name);
+        if (was && was->spares_epoch && !ks->spares_epoch)
+            return true;
+    }
+    return false;
+}
+
+void metadata_keep_spares(struct metadata_state *s, const struct schema *before)
 {
     struct changes *q = &s->changes;
+    if (q->since_epoch && before->marks & SCHEMA_HAS_SPARES && loses_spares(before, s->schema))
+        changes_suspend(q, s->epoch);
     for (uint8_t i = 0; s->schema->marks & SCHEMA_HAS_SPARES && i < q->count; i++)
         if (q->items[i].is_planned && change_replaces_spares(&q->items[i]))
             changes_suspend(q, s->epoch);

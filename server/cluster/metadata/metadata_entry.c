@@ -201,7 +201,8 @@ err_t metadata_state_apply(struct metadata_state *s, struct bytes entry,
         metadata_state_unref(next);
         return err;
     }
-    metadata_keep_spares(next);
+    if (s)
+        metadata_keep_spares(next, s->schema);
     *out = next;
     return OK;
 }

@@ -73,8 +73,10 @@ err_t metadata_apply_step(struct metadata_state *s, struct cur *c, struct fail *
 err_t metadata_apply_cancel(struct metadata_state *s, struct cur *c, struct fail *fail) MUST_USE;
 err_t metadata_apply_accept_loss(struct metadata_state *s, struct cur *c,
                                  struct fail *fail) MUST_USE;
-/* After each entry: suspends a plan that would replace spares. */
-void metadata_keep_spares(struct metadata_state *s);
+/* After each entry: suspends a plan that would replace spares, or during which a keyspace has lost
+ * them. Their copies may be older than the plan, which holds back only the purge of newer
+ * deletions. They are emptied when it ends. */
+void metadata_keep_spares(struct metadata_state *s, const struct schema *before);
 /* After the schema has changed: queues the change of those keyspaces that ask for another
  * replication, begins it anew where they ask for yet another one, or takes it out. */
 err_t metadata_follow_schema(struct metadata_state *s, const struct schema *before,

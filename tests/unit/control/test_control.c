@@ -1153,6 +1153,28 @@ static void test_a_raise_from_one_replica_has_no_break(void **state)
     end(c);
 }
 
+/* Without a break in the plan, spares would keep copies that lack purged deletions. */
+static void test_a_cancelled_raise_from_one_replica_breaks_the_plan(void **state)
+{
+    (void)state;
+#define FACTOR(n) " WITH replication = {'class': 'SimpleStrategy', 'replication_factor': " #n "}"
+    static const char *const texts[] = {
+        "CREATE KEYSPACE k" FACTOR(1), "CREATE TABLE k.t (a int PRIMARY KEY)",
+        "CREATE KEYSPACE o" FACTOR(2), "CREATE TABLE o.t (a int PRIMARY KEY)",
+        "ALTER KEYSPACE k" FACTOR(3),  "ALTER KEYSPACE o" FACTOR(3)};
+    struct cluster *c = &cluster;
+    begin(c, 3);
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        assert_int_equal(change(c, 0, texts[i]), OK);
+    const struct metadata *m = c->nodes[0].control->metadata;
+    UNTIL(c, step_of(c) == CHANGE_COPY, 20);
+    uint64_t since = metadata_current(m)->changes.since_epoch;
+    assert_int_equal(change(c, 0, "ALTER KEYSPACE k" FACTOR(1)), OK);
+    UNTIL(c, metadata_current(m)->changes.since_epoch > since, 20);
+    finish_changes(c);
+    end(c);
+}
+
 /* Those who were asked for first can do without one that is down, those who are asked for now
  * cannot: it would be the only one. */
 static void test_who_is_passed_over_is_needed_after_all(void **state)
@@ -1832,6 +1854,7 @@ int main(void)
         cmocka_unit_test(test_who_gives_up_ranges_is_waited_for),
         cmocka_unit_test(test_a_plan_goes_back_to_waiting),
         cmocka_unit_test(test_a_raise_from_one_replica_has_no_break),
+        cmocka_unit_test(test_a_cancelled_raise_from_one_replica_breaks_the_plan),
         cmocka_unit_test(test_who_is_passed_over_is_needed_after_all),
         cmocka_unit_test(test_one_set_counts_again),
         cmocka_unit_test(test_who_stays_away_joins_no_more),
