@@ -89,7 +89,7 @@ err_t admin_login_end(struct admin_request *r, struct fail *fail)
     if (m->head.err != OK)
         return fail_set(fail, ERR_OVERLOADED, "too many concurrent logins; %.*s has to retry later",
                         BYTES_FMT(m->role));
-    TRY(login_check_roles(control_view(r->admin->control), ERR_OVERLOADED, fail));
+    TRY(login_check_roles(control_view(r->admin->control), fail));
     if (!m->accepted || role == NULL || !bytes_equal(role->hash, m->hash))
         return refuse_login(r, m->role, login_refusal(m, &r->arena), fail);
     if (!role->login)

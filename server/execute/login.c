@@ -45,10 +45,10 @@ struct bytes login_hash(const struct access *roles, const struct message_passwor
     return is_refused ? BYTES_NULL : arena_dup(a, role->hash);
 }
 
-err_t login_check_roles(const struct view *v, err_t refusal, struct fail *fail)
+err_t login_check_roles(const struct view *v, struct fail *fail)
 {
     return v->changes.roles_are_unsure
-               ? fail_set(fail, refusal,
+               ? fail_set(fail, ERR_OVERLOADED,
                           "This node accepts no login until it has compared its roles with another "
                           "node, because they may have changed while it was down. Start another "
                           "node, or run nodetool acceptroles on this one")
@@ -98,7 +98,6 @@ static err_t admit(struct caller *c, const struct access_role *role, struct fail
 static err_t take_role(struct request *r, const struct message_password *m)
 {
     const struct access_role *role = access_role_named(r->host->coord.view->access, m->role);
-    TRY(login_check_roles(r->host->coord.view, ERR_BAD_CREDENTIALS, &r->fail));
     if (!m->accepted || role == NULL || !bytes_equal(role->hash, m->hash))
         return fail_set(&r->fail, ERR_BAD_CREDENTIALS, "%s",
                         arena_cstr(&r->arena, login_refusal(m, &r->arena)));
@@ -110,7 +109,7 @@ err_t login_as(struct caller *c, const struct access_role *role, struct fail *fa
     if (c->role == role->id)
         return OK;
     caller_leave_role(c);
-    err_t err = login_check_roles(c->host->coord.view, ERR_OVERLOADED, fail);
+    err_t err = login_check_roles(c->host->coord.view, fail);
     if (err == OK)
         err = admit(c, role, fail);
     c->host->counters.logins_refused += err == ERR_BAD_CREDENTIALS;

@@ -57,8 +57,8 @@ struct view;
  * of any superuser, because the first superuser may have got it by default. */
 struct bytes login_hash(const struct access *roles, const struct message_password *m,
                         bool refuses_default, struct arena *a);
-/* Returns that refusal, with a message, while the node's roles may be out of date after a start. */
-err_t login_check_roles(const struct view *v, err_t refusal, struct fail *fail) MUST_USE;
+/* Returns ERR_OVERLOADED while the node's roles may be out of date after a start. */
+err_t login_check_roles(const struct view *v, struct fail *fail) MUST_USE;
 /* Returns what the client is told of a password that was not accepted. */
 struct bytes login_refusal(const struct message_password *m, struct arena *a);
 

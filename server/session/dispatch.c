@@ -102,7 +102,7 @@ static void handle_startup(struct session *s, const struct envelope *e, struct b
     if (s->ready)
         fail_set(&fail, ERR_PROTOCOL,
                  "Unexpected message STARTUP, the connection is already initialized");
-    if (s->ready || startup(s, e, body, &a, &fail) != OK) {
+    if (s->ready || login_check_startup(s, &fail) != OK || startup(s, e, body, &a, &fail) != OK) {
         session_error(s, e->version, e->stream, &fail);
     } else {
         if (!login_begin(s, e)) {

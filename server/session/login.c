@@ -2,15 +2,27 @@
  *
  *   STARTUP ──▶ AUTHENTICATE ──AUTH_RESPONSE──▶ (the password is checked; nothing is read) ──▶ ready
  *                    ▲────────────wrong, three times─────────────┘ */
+#include "server/execute/login.h"
 #include "server/session/session_priv.h"
 
 enum { TRIES_MAX = 3 };
 
-bool login_begin(struct session *s, const struct envelope *e)
+static bool needs_login(const struct session *s)
 {
     const struct execute_access *a = s->caller.host->access;
+    return s->caller.role != ROLE_OWNER && a && a->authenticates;
+}
+
+/* The Python driver never reconnects to a node that has answered its credentials with any error. */
+err_t login_check_startup(const struct session *s, struct fail *fail)
+{
+    return needs_login(s) ? login_check_roles(s->caller.host->coord.view, fail) : OK;
+}
+
+bool login_begin(struct session *s, const struct envelope *e)
+{
     size_t at;
-    if (s->caller.role == ROLE_OWNER || a == NULL || !a->authenticates)
+    if (!needs_login(s))
         return false;
     struct buf *out = session_envelopes(s);
     at = envelope_begin(out, e->version, 0, e->stream, OPCODE_AUTHENTICATE, true);

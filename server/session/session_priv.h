@@ -116,6 +116,8 @@ void payload_read(struct request *r, struct bytes payload);
 void payload_put(const struct request *r, struct buf *out);
 
 /* login.c */
+/* Refuses STARTUP while the node accepts no login. */
+err_t login_check_startup(const struct session *s, struct fail *fail) MUST_USE;
 /* Has a client who has sent STARTUP prove who he is, if the node wants that. False: it does not. */
 bool login_begin(struct session *s, const struct envelope *e);
 /* Takes what comes from a client who has not. */

@@ -371,7 +371,7 @@ def test_a_node_that_starts_alone_doubts_its_roles(make_cluster):
         for role in 'gone', 'cassandra':
             with pytest.raises(cqlwire.CqlError, match='nodetool acceptroles') as refusal:
                 login(late, role)
-            assert refusal.value.code == 0x0100
+            assert refusal.value.code == 0x1001  # Overloaded, after which drivers try again
         if not accepts:
             with pytest.raises(RuntimeError, match='logins_wait'):
                 cluster.run('nodetool', late, 'health')

@@ -264,9 +264,6 @@ bool access_refused(struct sim_client *c)
     static const char unseen[] = "was not checked";
     if (!x->is_admin && memmem(f->message.p, f->message.n, unseen, sizeof unseen - 1))
         return true;
-    static const char unsure[] = "until it has compared its roles";
-    if (memmem(f->message.p, f->message.n, unsure, sizeof unsure - 1))
-        return true;
     if (x->is_admin || may(c->sim, x, &c->sim->nodes[c->node], 0) == ALWAYS)
         sim_fail(c->sim, "client %u cannot log in as %s%u: %.*s", c->index,
                  x->is_admin ? "admin " : "r", x->number, BYTES_FMT(f->message));
