@@ -506,10 +506,20 @@ static void coordinator_lost(struct repairer *r, const struct member *m)
     }
 }
 
+/* A node whose join is suspended or cancelled cannot end its sessions, as no view has it. */
+static void end_sessions_of_strangers(struct repairer *r, const struct view *v)
+{
+    struct repair_replica_session all[PARTICIPATIONS_MAX];
+    for (size_t i = repair_replica_list(r->replica, all, PARTICIPATIONS_MAX); i-- > 0;)
+        if (view_member(v, all[i].coordinator) == NULL)
+            repair_replica_lost(r->replica, all[i].coordinator, MONO_NEVER);
+}
+
 static void view_changed(struct part *p)
 {
     struct repairer *r = of_part(p);
     const struct view *v = repairer_env(r)->view;
+    end_sessions_of_strangers(r, v);
     if (v->next) /* it has all members, and those that join */
         v = v->next;
     for (uint32_t i = 0; i < v->members_count; i++)

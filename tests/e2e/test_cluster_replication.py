@@ -3,6 +3,7 @@ asked for comes into force when it is there."""
 
 import concurrent.futures
 import contextlib
+import random
 
 import pytest
 from cassandra import ConsistencyLevel, InvalidRequest, Unavailable
@@ -144,6 +145,27 @@ def test_a_raise_that_waits_keeps_only_its_own_tombstones(make_cluster):
     cluster.start(sleeper)
     cluster.moved()
     assert clusters.eventually(lambda: [count_rows(session)]) == [0]
+
+
+@pytest.mark.slow
+def test_a_raise_need_not_wait_for_the_sessions_of_the_join_that_it_suspends(make_cluster):
+    cluster = make_cluster({'dc1': 3}, 'num_tokens=4', 'shards=1', 'auto_repair.enabled=false',
+                           'stream_throughput_outbound=1MiB/s', start=False)
+    first, second, late = cluster.nodes
+    cluster.start(first, second)
+    session = cluster.session(first)
+    cluster.keyspace(session, 'ks', dc1=1)
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v blob)')
+    insert = session.prepare('INSERT INTO ks.t (k, v) VALUES (?, ?)')
+    for k in range(500):
+        session.execute(insert, (k, random.Random(k).randbytes(30000)))
+    cluster.run('start', '--timeout', '1', late, check=False)
+    clusters.eventually(lambda: 'streaming their data' in cluster.log_text(first), 60)
+    replicate(session, 2)
+    for node in first, second:
+        cluster.run('nodetool', node, 'setstreamthroughput', '0')
+    # A session that nobody ends lasts for 60 s.
+    clusters.eventually(lambda: 'keyspace ks has changed' in cluster.log_text(first), 45)
 
 
 @pytest.mark.slow
