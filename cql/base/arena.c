@@ -54,8 +54,8 @@ size_t arena_held_bytes(const struct arena *a)
 {
     size_t bytes = 0;
     for (const struct arena_chunk *c = a->chunk; c; c = c->next)
-        bytes += sizeof *c + (c->size == CHILD ? sizeof *a + arena_held_bytes((const void *)c->data)
-                                               : c->size);
+        bytes += sizeof *c +
+                 (c->size == CHILD ? sizeof *a + arena_held_bytes((const void *)c->data) : c->size);
     return bytes;
 }
 

@@ -29,6 +29,8 @@
 
 /* How deep terms and types may nest. Deeper statements are syntax errors. */
 #define CQL_DEPTH_MAX 500
+/* A token takes up to 250 bytes once its statement is compiled. */
+#define CQL_TOKENS_MAX 1000000
 
 /* --- Names ------------------------------------------------------------------------------------ */
 

@@ -175,10 +175,17 @@ void parse_feed_text(struct parse *p, struct grammar *parser, int first_token)
     if (first_token) {
         grammar_feed(parser, first_token, bytes_of(p->text.p, 0));
     }
-    int previous = 0, token;
+    int previous = 0, token, count = 0;
     bool in_transaction = false;
     do {
         token = lexer_next(&l, &p->token);
+        if (token && ++count > CQL_TOKENS_MAX) {
+            parse_error(p,
+                        "The statement has more than %d names, values and symbols: use bind "
+                        "variables, or split it",
+                        CQL_TOKENS_MAX);
+            return;
+        }
         switch (token) {
         case LEXER_ERROR: parse_error_lexer(p, &l); return;
         case CQL_TOKEN_LPAREN: token = parenthesis(&l); break;
