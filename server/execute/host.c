@@ -44,7 +44,7 @@ void execute_host_free(struct execute_host *h)
     }
     list_for_each_safe(it, tmp, &h->prepared_lru)
         prepared_free(h, container_of(it, struct prepared, lru));
-    ensure(h->prepared_bytes == 0 && h->requests_bytes == 0);
+    ensure(h->prepared_bytes == 0);
     map_free(&h->prepared);
     own_statements_clear(h);
     buf_free(&h->audited);

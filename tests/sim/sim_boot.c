@@ -503,7 +503,7 @@ static bool is_quiet(const struct sim_node *n)
             return false;
     for (uint16_t i = 0; i < n->node.topology.shards; i++) {
         const struct shard *s = &n->machines.shards[i];
-        if (s->host.requests_count || s->log_out || !file_scheduler_is_idle(&s->file) ||
+        if (s->host.requests_count || s->host.requests_bytes || s->log_out || !file_scheduler_is_idle(&s->file) ||
             s->out.head || !shard_runs_are_idle(s) || !shard_parts_are_idle(s))
             return false;
     }
@@ -525,7 +525,8 @@ static void describe_lent(const struct sim_node *n)
     }
     for (uint16_t i = 0; i < n->node.topology.shards; i++) {
         const struct shard *s = &n->machines.shards[i];
-        printf("    shard %u: %u requests,%s%s%s%s%s%s\n", i, s->host.requests_count,
+        printf("    shard %u: %u requests, %zu bytes charged,%s%s%s%s%s%s\n", i,
+               s->host.requests_count, s->host.requests_bytes,
                s->log_out ? " log out" : "", s->flush_work ? " flush out" : "",
                file_scheduler_is_idle(&s->file) ? "" : " jobs", s->out.head ? " messages" : "",
                shard_runs_are_idle(s) ? "" : " runs", shard_parts_are_idle(s) ? "" : " parts");
