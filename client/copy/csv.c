@@ -67,8 +67,17 @@ void csv_reader_free(struct csv_reader *r)
 struct field {
     const uint8_t *start, *end;
     bool copied, quoted, doubles_quotes;
+    bool has_escape, has_ordinary_escape;
     size_t scratch_at;
 };
+
+static void note_flaw(struct csv_reader *r, enum csv_flaw flaw)
+{
+    if (flaw <= r->flaw)
+        return;
+    r->flaw = flaw;
+    r->flaw_index = r->fields_count;
+}
 
 static void field_begin(struct field *f, const uint8_t *p)
 {
@@ -94,6 +103,8 @@ static void field_add(struct csv_reader *r, struct field *f, const uint8_t *from
 
 static void field_end(struct csv_reader *r, const struct field *f)
 {
+    if (f->has_escape && f->has_ordinary_escape)
+        note_flaw(r, CSV_MIXED_ESCAPES);
     if (r->fields_count == r->fields_cap) {
         r->fields_cap = r->fields_cap ? r->fields_cap * 2 : 16;
         r->fields = xrealloc(r->fields, r->fields_cap * sizeof *r->fields);
@@ -158,9 +169,12 @@ static bool escaped(struct csv_reader *r, struct field *f, const uint8_t **at_p,
             n = 0;
     }
     if (n == 0) {
+        /* Before Python 3.10, Cassandra's cqlsh writes control characters as "\n" or "\x00". */
+        f->has_ordinary_escape |= !(f->quoted && p < end && memchr("nrtx", *p, 4));
         r->keeps_escape = true;
         field_add(r, f, *at_p, p);
     } else {
+        r->drops_escape = f->has_escape = true;
         r->lines += *p == '\n' || *p == '\r';
         field_add(r, f, p, p + n);
     }
@@ -178,7 +192,8 @@ bool csv_read(struct csv_reader *r, struct bytes in, bool eof, size_t *used)
     r->fields_count = 0;
     r->scratch.n = 0;
     r->lines = 1;
-    r->unclosed = r->keeps_escape = false;
+    r->flaw = CSV_SOUND;
+    r->drops_escape = r->keeps_escape = false;
     if (in.n == 0)
         return false;
     if (*p == '\n' || *p == '\r') {
@@ -217,6 +232,8 @@ bool csv_read(struct csv_reader *r, struct bytes in, bool eof, size_t *used)
             } else {
                 quoted = f.doubles_quotes = false;
                 p += d->quote.n;
+                if (p < end && *p != '\n' && *p != '\r' && !at(&d->delimiter, p, end))
+                    note_flaw(r, CSV_AFTER_QUOTE);
             }
         } else if (at(&d->delimiter, p, end)) {
             field_end(r, &f);
@@ -243,7 +260,8 @@ bool csv_read(struct csv_reader *r, struct bytes in, bool eof, size_t *used)
             fresh = false;
         }
     }
-    r->unclosed = quoted;
+    if (quoted)
+        note_flaw(r, CSV_UNCLOSED);
     if (!eof)
         return false;
     field_end(r, &f);

@@ -25,6 +25,14 @@ struct csv_dialect {
 err_t csv_char_of(struct bytes text, const char *what, struct csv_char *out,
                   struct fail *fail) MUST_USE;
 
+/* Why the fields of a record may not be what its writer meant. A later one is graver. */
+enum csv_flaw {
+    CSV_SOUND,
+    CSV_MIXED_ESCAPES, /* the escape character escapes, and is also ordinary: \\host\share */
+    CSV_AFTER_QUOTE,   /* text follows the closing quote: "x"y */
+    CSV_UNCLOSED,      /* the file, or what is there of it, ends inside of quotes */
+};
+
 struct csv_reader {
     struct csv_dialect dialect;
     bool skips_spaces; /* those after a delimiter */
@@ -32,10 +40,12 @@ struct csv_reader {
     struct bytes *fields;
     bool *quoted; /* of each field: it stood in quotes */
     uint32_t fields_count, fields_cap;
-    uint32_t lines;     /* ends of lines in the record, its own one too */
-    bool unclosed;      /* the file, or what is there of it, ended inside of quotes */
-    bool keeps_escape;  /* an escape character in the record was taken for an ordinary one */
-    struct buf scratch; /* fields that are not a slice of the input */
+    uint32_t lines;      /* ends of lines in the record, its own one too */
+    enum csv_flaw flaw;  /* the gravest one of the record */
+    uint32_t flaw_index; /* the first field that has it */
+    bool drops_escape;   /* an escape character in the record was taken for an escape */
+    bool keeps_escape;   /* an escape character in the record was taken for an ordinary one */
+    struct buf scratch;  /* fields that are not a slice of the input */
 };
 void csv_reader_init(struct csv_reader *r, const struct csv_dialect *dialect);
 void csv_reader_free(struct csv_reader *r);

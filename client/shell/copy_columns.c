@@ -378,6 +378,39 @@ bool columns_check_spaces(struct import *im, struct bytes *raw)
     return false;
 }
 
+err_t columns_check_flaw(const struct import *im, struct fail *fail)
+{
+    static const char *const texts[] = {
+        [CSV_MIXED_ESCAPES] = "The escape character has two meanings in one field",
+        [CSV_AFTER_QUOTE] = "Text follows the closing quote of a field",
+        [CSV_UNCLOSED] = "The file ends inside a quoted field",
+    };
+    const struct csv_reader *csv = &im->source.csv;
+    const struct csv_dialect *d = &csv->dialect;
+    bool is_mixed = csv->flaw == CSV_MIXED_ESCAPES;
+    if (csv->flaw == CSV_SOUND || (is_mixed && im->j->options.given[COPY_ESCAPE]))
+        return OK;
+    struct buf text = buf_in(fail->arena);
+    buf_put_str(&text, texts[csv->flaw]);
+    if (csv->drops_escape) {
+        buf_printf(&text, "; if %.*s is an ordinary character in this file, specify WITH ESCAPE = ",
+                   (int)d->escape.n, d->escape.p);
+        buf_put_quoted(&text, '\'', bytes_of(d->quote.p, d->quote.n));
+    } else {
+        buf_put_str(&text, "; a quote inside quotes must be doubled, or follow the character that "
+                           "the option ESCAPE names");
+    }
+    if (is_mixed) {
+        buf_put_str(&text, ", and otherwise ESCAPE = ");
+        buf_put_quoted(&text, '\'', bytes_of(d->escape.p, d->escape.n));
+    }
+    err_t err = fail_set(fail, ERR_INVALID, "%.*s", BYTES_FMT(buf_bytes(&text)));
+    for (uint32_t i = 0; i < im->columns_count; i++)
+        if (im->cells_at.of[i] == csv->flaw_index)
+            fail->name = im->columns[i].name;
+    return err;
+}
+
 /* --- hints ------------------------------------------------------------------------------------ */
 
 /* Is there an escape character in front of what ends a cell or its quotes? */
@@ -404,7 +437,7 @@ void columns_hint(struct import *im, struct bytes raw)
     if (other) {
         copy_warn(im->j, "%s seems to use %s as its delimiter: specify WITH DELIMITER = %s\n",
                   copy_source_name(&im->source), delimiter_name(other), delimiter_name(other));
-    } else if (has_escape(d, raw)) {
+    } else if (im->source.csv.flaw == CSV_SOUND && has_escape(d, raw)) {
         copy_warn(im->j,
                   "in line %llu of %s, %.*s escapes the character after it; specify WITH ESCAPE = "
                   "'%.*s' if it is an ordinary character in this file\n",

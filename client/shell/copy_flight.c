@@ -77,8 +77,8 @@ static bool open_error_file(struct import *im)
 }
 
 /* Records as they were read, behind the header if there was one, so that the same COPY can read
- * them again. */
-static void write_failed(struct import *im, struct bytes raw)
+ * them again. A flawed record is copied: if it were written anew, its misreading would be valid. */
+static void write_failed(struct import *im, struct bytes raw, bool is_flawed)
 {
     struct csv_reader r;
     struct buf out = {0};
@@ -86,7 +86,12 @@ static void write_failed(struct import *im, struct bytes raw)
     csv_reader_init(&r, &im->j->options.dialect);
     if (im->error_file < 0 && im->header_count)
         csv_write(&im->j->options.dialect, im->header, NULL, im->header_count, &out);
-    while (raw.n && csv_read(&r, raw, true, &used)) {
+    if (is_flawed) {
+        buf_put_bytes(&out, raw);
+        if (raw.p[raw.n - 1] != '\n' && raw.p[raw.n - 1] != '\r')
+            buf_put_str(&out, "\r\n");
+    }
+    while (!is_flawed && raw.n && csv_read(&r, raw, true, &used)) {
         csv_write(&im->j->options.dialect, r.fields, r.quoted, r.fields_count, &out);
         raw = bytes_skip(raw, used);
     }
@@ -128,7 +133,7 @@ static void check_exceeded(struct import *im)
         exceeded(im, "parse", im->parse_errors, o->number[COPY_MAXPARSEERRORS]);
 }
 
-void flight_parse_error(struct import *im, const struct fail *why, struct bytes raw)
+void flight_parse_error(struct import *im, const struct fail *why, struct bytes raw, bool is_flawed)
 {
     struct bytes text = arena_printf(&im->scratch, "ParseError - %.*s,  given up without retries",
                                      BYTES_FMT(why->message));
@@ -140,7 +145,7 @@ void flight_parse_error(struct import *im, const struct fail *why, struct bytes 
     if (why->name.n)
         buf_printf(&place, ", column '%.*s'", BYTES_FMT(why->name));
     tally_at(im, text, buf_bytes(&place), 1);
-    write_failed(im, raw);
+    write_failed(im, raw, is_flawed);
     im->parse_errors++;
     im->rows_failed++;
     copy_meter_add(&im->j->meter, 1);
@@ -313,7 +318,7 @@ static void slot_give_up(struct import *im, struct slot *s, uint32_t end, struct
     buf_printf(&text, "%.*s,  given up after %u attempts", BYTES_FMT(why), s->attempts);
     flight_tally(im, buf_bytes(&text), rows);
     buf_free(&text);
-    write_failed(im, bytes_of(s->raw.p + from, s->raw_ends[end - 1] - from));
+    write_failed(im, bytes_of(s->raw.p + from, s->raw_ends[end - 1] - from), false);
     im->insert_errors += rows;
     im->rows_failed += rows;
     slot_advance(im, s, end);

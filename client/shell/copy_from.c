@@ -307,14 +307,13 @@ static void take_record(struct import *im, struct bytes raw)
     bool is_custom = customs_note(im, &raw);
     uint32_t n = pick_cells(im, &cells, &quoted);
     const struct csv_reader *csv = &im->source.csv;
-    err_t err = OK;
+    err_t err = columns_check_flaw(im, &fail);
+    bool is_flawed = err != OK;
     /* COPY TO escapes every backslash, unless ESCAPE is another character. */
     im->convert.doubts_backslashes =
         !im->j->options.given[COPY_TEXTESCAPES] &&
         (csv->keeps_escape || csv->dialect.escape.n == 0 || csv->dialect.escape.p[0] != '\\');
-    if (csv->unclosed)
-        err = fail_set(&fail, ERR_INVALID, "The file ends inside a quoted field");
-    else if (is_custom && n == im->columns_count)
+    if (err == OK && is_custom && n == im->columns_count)
         err = customs_read(im, &cells, &fail);
     if (err == OK) {
         err = im->prepared ? row_values(im, cells, quoted, n, &c->values, &fail)
@@ -328,10 +327,10 @@ static void take_record(struct import *im, struct bytes raw)
         explain_bytes(im, raw, &fail);
         columns_hint(im, raw);
     }
-    if (im->rewrite || im->source.delimited)
+    if (!is_flawed && (im->rewrite || im->source.delimited))
         raw = in_first_form(im);
     if (err != OK) {
-        flight_parse_error(im, &fail, raw);
+        flight_parse_error(im, &fail, raw, is_flawed);
         im->taken++;
         return;
     }

@@ -139,6 +139,9 @@ bool columns_choose(struct import *im, struct buf *names);
  * text; *raw is the record anew afterwards. */
 bool columns_check_first(struct import *im);
 bool columns_check_spaces(struct import *im, struct bytes *raw);
+/* Returns ERR_INVALID, with the column as fail's name, if the record that was read last has an enum
+ * csv_flaw that the options do not accept. */
+err_t columns_check_flaw(const struct import *im, struct fail *fail) MUST_USE;
 /* A record that has not as many cells as it should: says what may be the cause, once. */
 void columns_hint(struct import *im, struct bytes raw);
 
@@ -150,8 +153,10 @@ err_t customs_read(struct import *im, const struct bytes **cells, struct fail *f
 /* Counts rows that failed with the same message; flight_say() prints all of them. */
 void flight_tally(struct import *im, struct bytes text, uint64_t rows);
 void flight_say(struct import *im);
-/* A record that is no row: counted, said, and written to ERRFILE. */
-void flight_parse_error(struct import *im, const struct fail *why, struct bytes raw);
+/* A record that is no row: counted, said, and written to ERRFILE. is_flawed is true if
+ * columns_check_flaw() has rejected it. */
+void flight_parse_error(struct import *im, const struct fail *why, struct bytes raw,
+                        bool is_flawed);
 /* The values of a converted row, which are behind their lengths, into values[0 … columns_count). */
 void flight_row_values(const struct import *im, struct bytes row, struct bytes *values);
 

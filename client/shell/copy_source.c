@@ -164,7 +164,7 @@ static bool may_close(const struct csv_dialect *d, struct bytes line)
 static void read_input(struct copy_source *s, struct buf *into)
 {
     struct buf line = {0};
-    bool is_open = s->in.n > s->at && s->csv.unclosed;
+    bool is_open = s->in.n > s->at && s->csv.flaw == CSV_UNCLOSED;
     do
         s->end_of_file = !read_line(s, &line, into);
     while (is_open && !s->end_of_file && into->n <= RECORD_BYTES_MAX &&

@@ -403,11 +403,34 @@ def test_what_delimiters_and_escapes_may_be(shell, cql, table, tmp_path):
     done = shell(f"COPY {table} FROM 'x.csv'")
     assert done.status == 2, done
     assert b"'x.csv' seems to use ';' as its delimiter: specify WITH DELIMITER = ';'" in done.err, done
-    (tmp_path / 'x.csv').write_text('2,C:\\dir\\,y\n')
+    (tmp_path / 'x.csv').write_text('2,dir\\,y\n')
     done = shell(f"COPY {table} FROM 'x.csv'")
     assert done.status == 2 and b"in line 1 of 'x.csv', \\ escapes the character after it" in done.err, done
     assert shell(f"COPY {table} FROM 'x.csv' WITH ESCAPE='\"'").status == 0
-    assert rows(cql) == [(1, 'x', 'y'), (2, 'C:\\dir\\', 'y')]
+    assert rows(cql) == [(1, 'x', 'y'), (2, 'dir\\', 'y')]
+
+
+@pytest.mark.parametrize('text, said, meant', [
+    ('1,x,"C:\\dir\\"\n2,x,"y"\n', 'Text follows the closing quote', ['C:\\dir\\', 'y']),
+    ('1,x,"C:\\dir\\"\n2,x,y\n', 'ends inside a quoted field', ['C:\\dir\\', 'y']),
+    ('1,x,\\\\host\\share\n', 'has two meanings', ['\\\\host\\share']),
+])
+def test_backslashes_that_are_no_escapes(shell, cql, table, tmp_path, text, said, meant):
+    (tmp_path / 'x.csv').write_text(text)
+    done = shell(f"COPY {table} FROM 'x.csv' WITH ERRFILE='failed'")
+    assert done.status == 2 and rows(cql) == [], done
+    for part in said, 'WITH ESCAPE = \'"\'', "(line 1 of 'x.csv', column 'c')":
+        assert part in done.err.decode(), done
+    assert (tmp_path / 'failed').read_text() == text
+    done = shell(f"COPY {table} FROM 'failed' WITH ESCAPE='\"'")
+    assert done.status == 0 and [c for _, _, c in rows(cql)] == meant, done
+
+
+def test_naming_the_escape_accepts_only_its_two_meanings(shell, cql, table, tmp_path):
+    (tmp_path / 'x.csv').write_text('1,x,a\\\\b\\c\n2,"x"y,z\n')
+    done = shell(f"COPY {table} FROM 'x.csv' WITH ESCAPE='\\'")
+    assert done.status == 2 and b"(line 2 of 'x.csv', column 'b')" in done.err, done
+    assert rows(cql) == [(1, 'x', 'a\\b\\c')]
 
 
 def test_times_without_a_zone_are_local(shell, cql, keyspace, tmp_path):

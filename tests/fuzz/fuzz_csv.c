@@ -31,6 +31,7 @@ static void check_written(const struct csv_dialect *d, const struct csv_reader *
     csv_reader_init(&again, d);
     REQUIRE(csv_read(&again, buf_bytes(&line), true, &used));
     REQUIRE(used == line.n && again.fields_count == r->fields_count);
+    REQUIRE(again.flaw == CSV_SOUND);
     for (uint32_t i = 0; i < r->fields_count; i++)
         REQUIRE(bytes_equal(again.fields[i], r->fields[i]));
     csv_reader_free(&again);

@@ -140,6 +140,7 @@ static void records_are_written_as_python_writes_them(void **state)
         csv_reader_init(&r, &d);
         assert_true(csv_read(&r, buf_bytes(&out), true, &used));
         assert_int_equal(r.fields_count, n);
+        assert_int_equal(r.flaw, CSV_SOUND);
         for (uint32_t k = 0; k < n; k++)
             assert_true(bytes_equal(r.fields[k], fields[k]));
         csv_reader_free(&r);
@@ -192,10 +193,43 @@ static void quotes_and_lines_are_told(void **state)
         assert_int_equal(r.fields_count, 2);
         assert_int_equal(r.lines, cases[i].lines);
         assert_int_equal(r.quoted[1], cases[i].second_quoted);
-        assert_int_equal(r.unclosed, cases[i].unclosed);
+        assert_int_equal(r.flaw == CSV_UNCLOSED, cases[i].unclosed);
         assert_int_equal(csv_quotes_needlessly(&r, bytes_str("NULL")), cases[i].needless);
         csv_reader_free(&r);
     }
+}
+
+static void flaws_are_told(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *text;
+        enum csv_flaw flaw;
+    } cases[] = {
+        {"1,\"C:\\dir\\\"\n2,\"y\"\n", CSV_AFTER_QUOTE},
+        {"1,\"a\\\"\"b\"\n", CSV_AFTER_QUOTE},
+        {"1,\"x\"y,\"x\"y\n", CSV_AFTER_QUOTE},
+        {"1,\"x\" ,2\n", CSV_AFTER_QUOTE},
+        {"1,\"x\"\\,2\n", CSV_AFTER_QUOTE},
+        {"1,\"dir\\\"\n2,y\n", CSV_UNCLOSED},
+        {"1,\\\\host\\new\n", CSV_MIXED_ESCAPES},
+        {"1,\"\\\\host\\share\"\n", CSV_MIXED_ESCAPES},
+        {"1,\"a\\\\b\\n\\\"c\\\"\"\r\n", CSV_SOUND}, /* from cqlsh with Python 3.9 */
+        {"C:\\\\temp,\\N\n", CSV_SOUND},
+        {"1,5\" disk,\"\",\"x\"", CSV_SOUND},
+    };
+    struct csv_dialect d = dialect_of(&reads[0]);
+    struct csv_reader r;
+    csv_reader_init(&r, &d);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct bytes text = bytes_str(cases[i].text);
+        size_t used, visible = 0;
+        while (!csv_read(&r, bytes_of(text.p, visible), visible == text.n, &used))
+            visible++;
+        assert_int_equal(r.flaw, cases[i].flaw);
+        assert_true(r.flaw == CSV_SOUND || r.flaw_index == 1);
+    }
+    csv_reader_free(&r);
 }
 
 static void characters_of_a_dialect(void **state)
@@ -223,6 +257,7 @@ int main(void)
         cmocka_unit_test(records_are_written_as_python_writes_them),
         cmocka_unit_test(files_of_other_systems),
         cmocka_unit_test(quotes_and_lines_are_told),
+        cmocka_unit_test(flaws_are_told),
         cmocka_unit_test(characters_of_a_dialect),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
