@@ -179,7 +179,8 @@ static bool read_header(struct import *im, struct bytes *raw, struct header *out
     return true;
 }
 
-/* False, and says so, if the header has a column of the statement's list at another place. */
+/* False, and says so, if the header names one column of the table for a field, and the statement's
+ * list stores that field in another. */
 static bool agrees_with_list(struct import *im, const struct header *h)
 {
     struct copy_job *j = im->j;
@@ -187,15 +188,18 @@ static bool agrees_with_list(struct import *im, const struct header *h)
         if (h->column[i] == HEADER_NONE)
             continue;
         struct bytes name = j->columns[h->column[i]].name;
+        bool is_listed = false;
         for (uint32_t k = 0; k < j->names_count; k++)
-            if (k != i && bytes_equal(j->names[k], name)) {
-                copy_fail(j,
-                          "%s was skipped: its header has '%.*s' where the column list has '%.*s'; "
-                          "remove the list, or ignore the header WITH HEADER = false AND SKIPROWS "
-                          "= 1\n",
-                          copy_source_name(&im->source), BYTES_FMT(name), BYTES_FMT(j->names[i]));
-                return false;
-            }
+            is_listed |= bytes_equal(j->names[k], name);
+        bool is_stored = copy_find_column(j, j->names[i]) &&
+                         !is_skipped(j->options.text[COPY_SKIPCOLS], j->names[i]);
+        if (bytes_equal(j->names[i], name) || !(is_stored || is_listed))
+            continue;
+        copy_fail(j,
+                  "%s was skipped: its header has '%.*s' where the column list has '%.*s'; remove "
+                  "the list, or ignore the header WITH HEADER = false AND SKIPROWS = 1\n",
+                  copy_source_name(&im->source), BYTES_FMT(name), BYTES_FMT(j->names[i]));
+        return false;
     }
     return true;
 }

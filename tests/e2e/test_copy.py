@@ -325,6 +325,15 @@ def test_a_header_that_contradicts_the_list(shell, cql, table, tmp_path):
     assert done.status == 0 and rows(cql) == [(1, 'x', 'y')], done
 
 
+def test_a_header_with_a_column_that_the_list_lacks(shell, cql, table, tmp_path):
+    (tmp_path / 'x.csv').write_text('a,b\n1,x\n')
+    done = shell(f"COPY {table} (a, c) FROM 'x.csv' WITH HEADER=true")
+    assert done.status == 2 and b"has 'b' where the column list has 'c'" in done.err, done
+    assert b'HEADER = false AND SKIPROWS = 1' in done.err and rows(cql) == []
+    done = shell(f"COPY {table} (a, c) FROM 'x.csv' WITH HEADER=true AND SKIPCOLS='c'")
+    assert done.status == 0 and rows(cql) == [(1, None, None)], done
+
+
 def test_headers_that_leave_doubt(shell, cql, table, tmp_path):
     for text, said in (('a,b,b\n1,x,y\n', b"its header has 'b' twice"),
                        ('a,c,name\n1,x,y\n', b"has 'name', and the table's columns are a, b, c"),
