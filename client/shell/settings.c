@@ -380,11 +380,8 @@ err_t settings_load(const struct arguments *arguments, struct arena *a, struct s
     out->history_disabled =
         arguments->disable_history != NULL || config_bool(&l, "history", "disabled", false);
     out->file = arguments->file;
-    if (arguments->execute != NULL && *arguments->execute != 0) {
-        size_t n = strlen(arguments->execute);
-        bool ended = arguments->execute[n - 1] == ';';
-        out->execute = cstr(&l, arena_printf(a, "%s%s", arguments->execute, ended ? "" : ";"));
-    }
+    if (arguments->execute != NULL && *arguments->execute != 0)
+        out->execute = arguments->execute;
     if (out->file != NULL || out->execute != NULL)
         out->tty = false;
     *exit_status = l.status;

@@ -14,7 +14,7 @@ struct settings {
     uint16_t port;
     const char *username, *password; /* NULL: none */
     const char *keyspace, *file, *cql_version, *timezone;
-    const char *execute; /* ends with ";" */
+    const char *execute; /* its last statement may lack the ";" */
     int protocol_version;
     double connect_timeout_s, request_timeout_s, max_trace_wait_s;
     bool ssl, tls_verify;

@@ -560,7 +560,7 @@ static int start(struct shell *s, struct bytes script)
     }
     if (settings->execute != NULL) {
         /* All of it at once, as cqlsh does. */
-        run_statements(s, splitter_feed(&in.splitter, bytes_str(settings->execute)));
+        run_statements(s, splitter_feed_all(&in.splitter, bytes_str(settings->execute)));
         splitter_free(&in.splitter);
     } else {
         run_input(s);

@@ -329,6 +329,19 @@ enum split_state splitter_feed(struct splitter *s, struct bytes line)
     return state_of(s);
 }
 
+enum split_state splitter_feed_all(struct splitter *s, struct bytes text)
+{
+    enum split_state state = splitter_feed(s, text);
+    if (ascii_trim_as_java(text).n == 0) /* As in cqlsh, that is an empty statement. */
+        return splitter_feed(s, bytes_str(";"));
+    if (state != SPLIT_INCOMPLETE || splitter_open(s))
+        return state;
+    const struct token *last = &s->tokens[s->tokens_count - 1];
+    if (last->at + last->n < s->text.n) /* A comment may have to be ended. */
+        state = splitter_feed(s, bytes_str("\n"));
+    return state == SPLIT_INCOMPLETE ? splitter_feed(s, bytes_str(";")) : state;
+}
+
 struct bytes split_unquote_name(struct bytes token, struct arena *a)
 {
     if (token.n >= 2 && token.p[0] == '"' && token.p[token.n - 1] == '"') {

@@ -55,6 +55,8 @@ void splitter_free(struct splitter *s);
 void splitter_reset(struct splitter *s);
 /* Appends a line (with its "\n", where it has one). */
 enum split_state splitter_feed(struct splitter *s, struct bytes line);
+/* Appends a whole text, whose last statement needs no semicolon. */
+enum split_state splitter_feed_all(struct splitter *s, struct bytes text);
 /* Is a token still open (string, name, comment)? */
 bool splitter_open(const struct splitter *s);
 

@@ -129,6 +129,13 @@ def test_timestamp_format_from_the_environment(shell, tmp_path):
     assert ' in 1970\n' in shown('%d.%m.%Y')
 
 
+def test_what_may_follow_the_last_statement_of_execute(shell):
+    for text in 'SELECT key FROM system.local', 'DESCRIBE CLUSTER':
+        wanted = shell('-e', text).out
+        for end in ';\n', '; ', '\n', '; /* done */', ' -- done':
+            assert shell('-e', text + end).out == wanted
+
+
 def test_invisible_characters_are_named(shell, tmp_path):
     for character, name in (('\u00a0', 'a no-break space (U+00A0)'),
                             ('\u200b', 'an invisible character (U+200B)')):
