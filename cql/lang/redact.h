@@ -22,7 +22,7 @@ struct bytes cql_redact_comments(struct bytes text, struct arena *a);
 /* Returns a statement, in a, with "?" for each of its constants, without its comments, and with one
  * blank where it has any. Of a list of values eight are shown. One that is longer than about
  * bytes_max, or cannot be cut into tokens, ends with "…" there. It reads no more than some thousand
- * bytes of the text. */
+ * bytes of the text. The text must have compiled: in any other, a value may look like a name. */
 struct bytes cql_without_values(struct bytes text, size_t bytes_max, struct arena *a);
 
 #endif

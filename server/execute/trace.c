@@ -83,8 +83,11 @@ static bool hides_values(const struct request *r)
     return r->host->coord.view->access != NULL;
 }
 
+/* s is NULL if the text did not compile. Any word of it may then be a value with wrong quotes. */
 static struct bytes traced_text(struct request *r, const struct statement *s, struct bytes text)
 {
+    if (s == NULL && hides_values(r))
+        return bytes_str("<invalid statement>");
     text = logged_text(s, text, &r->arena).text;
     return hides_values(r) ? cql_without_values(text, TRACE_TEXT_MAX, &r->arena) : text;
 }

@@ -497,7 +497,8 @@ def test_secrets_stay_in_the_metadata(make_site, tmp_path, is_given):
         site.cql('CREATE TABLE dynamodb.plain (k int PRIMARY KEY)')
         assert key[1][:4] not in give_with_mistakes(site, key, tmp_path)
         site.audit(f"operation:{given((key[0], '*******'), 'app')}\n")
-        eventually(lambda: key[0] in str(site.cql('SELECT * FROM system_traces.sessions').rows))
+        eventually(lambda: '<invalid statement>' in str(
+            site.cql('SELECT * FROM system_traces.sessions').rows))
     site.client(key).put_item(TableName='things', Item=ITEM)
     # The id and the secret are mixed up.
     assert send(dynamo.connect(site.url), sign(site.url, key[::-1]))[0] in (UNKNOWN, INCOMPLETE)

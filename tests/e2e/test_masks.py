@@ -333,8 +333,12 @@ def test_traces_have_no_values(secrets):
                  'INSERT INTO s.open (k) VALUES (2); APPLY BATCH')
     writer.execute(writer.prepare('INSERT INTO s.plain (k, pin) VALUES (2, ?)'), [SECRET.encode()])
     writer.prepare(f"INSERT INTO s.plain (k, pin) VALUES (?, '{SECRET}')")
-    with pytest.raises(cqlwire.CqlError, match='Undefined column'):
-        writer.query(f"INSERT INTO s.plain (k, pim) VALUES (2, '{SECRET}')")
+    for invalid in (f'INSERT INTO s.plain (k, pin) VALUES (2, "{SECRET}")',
+                    f"INSERT INTO s.plain (k, pin) VALUES (2, 'it's {SECRET}')",
+                    f'SELECT "{SECRET}" FROM s.plain'):
+        for send in writer.query, writer.prepare:
+            with pytest.raises(cqlwire.CqlError):
+                send(invalid)
     writer.query("INSERT INTO s.open (k, v) VALUES (1, 'without masks')")
     nodetool(node, 'settraceprobability', '0')
 
@@ -342,8 +346,10 @@ def test_traces_have_no_values(secrets):
         return [str(reader.query(f'SELECT JSON * FROM system_traces.{table}').rows)
                 for table in ('sessions', 'events')]
 
-    clusters.eventually(lambda: [t.count('INSERT INTO s.') for t in traces()] == [8, 5], 30,
-                        'the traces')
+    def counts():
+        return [(t.count('INSERT INTO s.'), t.count('<invalid statement>')) for t in traces()]
+
+    clusters.eventually(lambda: counts() == [(7, 6), (4, 3)], 30, 'the traces')
     for text in traces():
         assert SECRET not in text and 'without masks' not in text and 'pin) VALUES (?, ?)' in text
 
