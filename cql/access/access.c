@@ -116,20 +116,24 @@ bool access_is_system_keyspace(struct bytes name)
     return false;
 }
 
+/* Moves to the next larger resource whose grants hold for this one; false if there is none. */
+static bool move_to_covering(struct bytes *resource, struct buf *scratch)
+{
+    bool is_system = access_is_system_keyspace(resource_keyspace(*resource));
+    return resource_parent(resource, scratch) && !(is_system && bytes_equal_str(*resource, "data"));
+}
+
 static bool permits(const struct access_role **roles, uint32_t count, enum permission p,
                     struct bytes resource, struct buf *scratch)
 {
-    bool ends_early = access_is_system_keyspace(resource_keyspace(resource));
     for (uint32_t i = 0; i < count; i++)
         if (roles[i]->superuser)
             return true;
     do {
-        if (ends_early && bytes_equal_str(resource, "data"))
-            return false;
         for (uint32_t i = 0; i < count; i++)
             if (has(roles[i], p, resource))
                 return true;
-    } while (resource_parent(&resource, scratch));
+    } while (move_to_covering(&resource, scratch));
     return false;
 }
 
@@ -145,6 +149,48 @@ bool access_permits(const struct access *a, uint32_t id, enum permission p, stru
     bool ok = permits(roles, count, p, resource, &scratch);
     arena_free(&arena);
     return ok;
+}
+
+/* True if a grant on outer holds for inner. */
+static bool covers(struct bytes outer, struct bytes inner, struct buf *scratch)
+{
+    while (!bytes_equal(outer, inner))
+        if (!move_to_covering(&inner, scratch))
+            return false;
+    return true;
+}
+
+/* True if r itself has the permission on the resource or on a part of it. */
+static bool find_source(const struct access_role *r, enum permission p, struct bytes resource,
+                        struct buf *scratch, struct access_source *out)
+{
+    *out = (struct access_source){.permission = p, .holder = r};
+    for (uint32_t i = 0; i < r->grants_count && !r->superuser; i++) {
+        struct bytes granted = r->grants[i].resource;
+        if ((r->grants[i].permissions & 1u << p) &&
+            (covers(granted, resource, scratch) || covers(resource, granted, scratch))) {
+            out->resource = granted;
+            return true;
+        }
+    }
+    return r->superuser;
+}
+
+bool access_revoke_misses(const struct access *a, uint32_t id, struct bytes resource,
+                          uint32_t permissions, struct access_source *out)
+{
+    struct arena arena;
+    uint32_t count;
+    bool misses = false;
+    arena_init(&arena, 512);
+    struct buf scratch = buf_in(&arena);
+    const struct access_role **roles = access_closure(a, id, &arena, &count);
+    for (enum permission p = 0; p < PERMISSION_COUNT; p++)
+        for (uint32_t i = 0; i < count && !misses; i++)
+            misses = (permissions & 1u << p) && !has(roles[0], p, resource) &&
+                     find_source(roles[i], p, resource, &scratch, out);
+    arena_free(&arena);
+    return misses;
 }
 
 bool access_has_datacenter(const struct access *a, uint32_t id, struct bytes datacenter)

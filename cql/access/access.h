@@ -103,6 +103,19 @@ bool access_is_superuser(const struct access *a, uint32_t id);
 /* True if a role has that permission on the resource or on a larger one. Permissions on all
  * keyspaces do not hold for the system's. A superuser has all. */
 bool access_permits(const struct access *a, uint32_t id, enum permission p, struct bytes resource);
+/* How a role has a permission. It points into the snapshot. */
+struct access_source {
+    enum permission permission;
+    const struct access_role *holder; /* the role itself, or one that it has */
+    struct bytes resource;            /* of the holder's grant; null if the holder is a superuser */
+};
+/* Decides whether a REVOKE of these permissions, as bits, must fail. It is true if the role has no
+ * grant of one of them on exactly this resource, but has that permission on the resource or on a
+ * part of it in another way. *out then tells one such way. A grant that exists can always be
+ * revoked, whatever else remains: otherwise two overlapping grants would block each other. Cost:
+ * the grants of all the role's roles. */
+bool access_revoke_misses(const struct access *a, uint32_t id, struct bytes resource,
+                          uint32_t permissions, struct access_source *out);
 /* True if the role may use nodes of that datacenter. */
 bool access_has_datacenter(const struct access *a, uint32_t id, struct bytes datacenter);
 /* True of the keyspaces that every node has. */

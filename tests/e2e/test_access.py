@@ -31,10 +31,12 @@ OURS = {
         "lost, the owner of a node's data directory can reset it without logging in: cqlsh DIRECTORY/cql.sock -e "
         '"ALTER ROLE NAME WITH PASSWORD = \'...\'""',
     # A REVOKE that leaves the role with the permission is no success.
-    '56 REVOKE SELECT ON access_ks.t FROM access_a | superuser':
+    **dict.fromkeys(
+        ['56 REVOKE SELECT ON access_ks.t FROM access_a | superuser',
+         '57 REVOKE ALL ON access_ks.t FROM access_a | superuser'],
         'code=2200 [Invalid query] message="Role \'access_a\' was not granted SELECT on <table '
-        'access_ks.t>, but has it through a parent resource or another role: see LIST ALL '
-        'PERMISSIONS. Nothing was revoked"',
+        "access_ks.t>, but has it through the grant on <keyspace access_ks> to 'access_a'. "
+        'Nothing was revoked: remove that first, or name only the other permissions"'),
     # Cassandra 6 has it.
     '62 root: LIST SUPERUSERS': {'rows': [['cassandra']], 'warnings': []},
     '65 user: LIST SUPERUSERS':
@@ -403,6 +405,23 @@ def test_a_revoke_that_leaves_the_permission_fails(make_node):
     c.query('REVOKE MODIFY ON ks.t FROM team')
     c.query('REVOKE SELECT ON KEYSPACE ks FROM team')
     c.query('REVOKE SELECT ON ks.t FROM ann')
+
+    def refused(text, remaining):
+        before = c.query('LIST ALL PERMISSIONS OF ann').rows
+        with pytest.raises(cqlwire.CqlError, match=f"the grant on {remaining} to 'ann'"):
+            c.query(f'REVOKE {text} FROM ann')
+        assert c.query('LIST ALL PERMISSIONS OF ann').rows == before
+
+    c.query('GRANT SELECT ON ks.t TO ann')
+    refused('SELECT ON KEYSPACE ks', '<table ks.t>')
+    refused('ALL ON ALL KEYSPACES', '<table ks.t>')
+    c.query('GRANT SELECT ON KEYSPACE ks TO ann')
+    c.query('REVOKE ALL ON KEYSPACE ks FROM ann')  # This narrows the grant to the table.
+    c.query('GRANT SELECT ON KEYSPACE ks TO ann')
+    c.query('REVOKE SELECT ON ks.t FROM ann')
+    c.query('GRANT MODIFY ON ks.t TO ann')
+    refused('ALL ON ks.t', '<keyspace ks>')
+    c.query('REVOKE MODIFY ON ks.t FROM ann')
 
 
 def test_datacenters(make_cluster):

@@ -371,24 +371,27 @@ static void warn_of(struct change *c, const char *what, uint32_t permissions, st
     value_put(c->env->warnings, buf_bytes(&text));
 }
 
-/* A REVOKE that finds no grant would otherwise seem to have taken these permissions away. */
+/* A REVOKE would otherwise seem to have taken away a permission for which it finds no grant. */
 static err_t check_gone(struct change *c, const struct access_role *role, struct bytes resource,
                         uint32_t permissions)
 {
-    for (enum permission p = 0; p < PERMISSION_COUNT && !c->who->is_restore; p++) {
-        if (!(permissions >> p & 1) || !access_permits(c->who->access, role->id, p, resource))
-            continue;
-        struct buf text = buf_in(c->fail->arena);
-        needs_print_resource(resource, c->schema, &text);
-        return fail_set(
-            c->fail, ERR_INVALID,
-            "Role '%.*s' was not granted %s on %.*s, but has it %s. Nothing was revoked",
-            BYTES_FMT(role->name), permission_name(p), BYTES_FMT(buf_bytes(&text)),
-            access_is_superuser(c->who->access, role->id)
-                ? "as a superuser"
-                : "through a parent resource or another role: see LIST ALL PERMISSIONS");
+    struct access_source source;
+    if (!access_revoke_misses(c->who->access, role->id, resource, permissions, &source))
+        return OK;
+    struct buf text = buf_in(c->fail->arena);
+    buf_printf(&text, "Role '%.*s' was not granted %s on ", BYTES_FMT(role->name),
+               permission_name(source.permission));
+    needs_print_resource(resource, c->schema, &text);
+    if (bytes_is_null(source.resource)) {
+        buf_printf(&text, ", but has it because '%.*s' is a superuser",
+                   BYTES_FMT(source.holder->name));
+    } else {
+        buf_put_str(&text, ", but has it through the grant on ");
+        needs_print_resource(source.resource, c->schema, &text);
+        buf_printf(&text, " to '%.*s'", BYTES_FMT(source.holder->name));
     }
-    return OK;
+    return invalid(c, "", buf_bytes(&text),
+                   ". Nothing was revoked: remove that first, or name only the other permissions");
 }
 
 static err_t change_permissions(struct change *c)
@@ -417,6 +420,8 @@ static err_t change_permissions(struct change *c)
         return fail_set(c->fail, ERR_UNAUTHORIZED,
                         "Granting permissions on system keyspaces is strictly limited, this "
                         "operation is not permitted");
+    if (!is_grant && !c->who->is_restore)
+        TRY(check_gone(c, role, resource, wanted));
     struct access *next = access_copy(c->who->access);
     struct access_role *edited = access_edit_role(next, role->id);
     uint32_t done = is_grant ? access_grant(next, edited, resource, wanted)
@@ -425,8 +430,6 @@ static err_t change_permissions(struct change *c)
         c->next = next;
     else
         access_unref(next);
-    if (!done && !is_grant)
-        TRY(check_gone(c, role, resource, wanted));
     warn_of(c, is_grant ? "already granted" : "not granted", wanted & ~done, role->name, resource);
     return OK;
 }

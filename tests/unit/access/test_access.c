@@ -107,6 +107,56 @@ static void test_roles_of_roles(void **state)
     access_unref(a);
 }
 
+// Every set of grants of SELECT to a role and to its team, against every REVOKE.
+static void test_what_a_revoke_misses(void **state)
+{
+    (void)state;
+    enum { COUNT = 6, SELECT = 1 << PERMISSION_SELECT, MODIFY = 1 << PERMISSION_MODIFY };
+    static const struct {
+        const char *name, *overlaps; // with each of these resources
+    } resources[COUNT] = {{"data", "xxxxx-"},      {"data/k", "xxxx--"},
+                          {"data/k/*", "xxxx--"},  {"data/k/t", "xxxx--"},
+                          {"data/k2/t", "x---x-"}, {"data/system", "-----x"}};
+    struct access *first = access_copy(NULL);
+    uint32_t ids[2] = {access_add_role(first, bytes_str("ann"))->id};
+    for (uint32_t set = 0; set < 1 << 2 * COUNT; set++) {
+        struct access *a = access_copy(first);
+        ids[1] = access_add_role(a, bytes_str("team"))->id;
+        access_join_role(a, access_edit_role(a, ids[0]), ids[1]);
+        for (int i = 0; i < 2 * COUNT; i++)
+            if (set >> i & 1)
+                access_grant(a, access_edit_role(a, ids[i / COUNT]),
+                             bytes_str(resources[i % COUNT].name), SELECT);
+        for (int named = 0; named < COUNT; named++) {
+            struct bytes resource = bytes_str(resources[named].name);
+            struct access_source source;
+            bool is_exact = set >> named & 1, remains = false, is_source_right = false;
+            // MODIFY is always revoked as named, and must not hide what becomes of SELECT.
+            access_grant(a, access_edit_role(a, ids[0]), resource, MODIFY);
+            assert_false(access_revoke_misses(a, ids[0], resource, MODIFY, &source));
+            bool misses = access_revoke_misses(a, ids[0], resource, PERMISSIONS_ALL, &source);
+            for (int i = 0; i < 2 * COUNT; i++) {
+                if (!(set >> i & 1) || resources[named].overlaps[i % COUNT] != 'x')
+                    continue;
+                remains = true;
+                is_source_right |= misses && source.permission == PERMISSION_SELECT &&
+                                   source.holder->id == ids[i / COUNT] &&
+                                   bytes_equal_str(source.resource, resources[i % COUNT].name);
+            }
+            assert_int_equal(misses, remains && !is_exact);
+            assert_int_equal(misses, is_source_right);
+
+            access_edit_role(a, ids[1])->superuser = true;
+            misses = access_revoke_misses(a, ids[0], resource, SELECT, &source);
+            assert_int_equal(misses, !is_exact);
+            assert_true(remains || (source.holder->id == ids[1] && bytes_is_null(source.resource)));
+            access_edit_role(a, ids[1])->superuser = false;
+        }
+        access_unref(a);
+    }
+    access_unref(first);
+}
+
 static void test_hashes(void **state)
 {
     (void)state;
@@ -369,6 +419,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_resources, setup, teardown),
         cmocka_unit_test_setup_teardown(test_roles_of_roles, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_what_a_revoke_misses, setup, teardown),
         cmocka_unit_test_setup_teardown(test_hashes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_patches, setup, teardown),
         cmocka_unit_test_setup_teardown(test_cidr_texts, setup, teardown),
