@@ -179,7 +179,8 @@ static bool read_header(struct import *im, struct bytes *raw, struct header *out
     return true;
 }
 
-/* False, and says so, if the header has a column of the statement's list at another place. */
+/* False, and says so, if the header names one column of the table for a field, and the statement's
+ * list stores that field in another. */
 static bool agrees_with_list(struct import *im, const struct header *h)
 {
     struct copy_job *j = im->j;
@@ -187,15 +188,18 @@ static bool agrees_with_list(struct import *im, const struct header *h)
         if (h->column[i] == HEADER_NONE)
             continue;
         struct bytes name = j->columns[h->column[i]].name;
+        bool is_listed = false;
         for (uint32_t k = 0; k < j->names_count; k++)
-            if (k != i && bytes_equal(j->names[k], name)) {
-                copy_fail(j,
-                          "%s was skipped: its header has '%.*s' where the column list has '%.*s'; "
-                          "remove the list, or ignore the header WITH HEADER = false AND SKIPROWS "
-                          "= 1\n",
-                          copy_source_name(&im->source), BYTES_FMT(name), BYTES_FMT(j->names[i]));
-                return false;
-            }
+            is_listed |= bytes_equal(j->names[k], name);
+        bool is_stored = copy_find_column(j, j->names[i]) &&
+                         !is_skipped(j->options.text[COPY_SKIPCOLS], j->names[i]);
+        if (bytes_equal(j->names[i], name) || !(is_stored || is_listed))
+            continue;
+        copy_fail(j,
+                  "%s was skipped: its header has '%.*s' where the column list has '%.*s'; remove "
+                  "the list, or ignore the header WITH HEADER = false AND SKIPROWS = 1\n",
+                  copy_source_name(&im->source), BYTES_FMT(name), BYTES_FMT(j->names[i]));
+        return false;
     }
     return true;
 }
@@ -378,6 +382,39 @@ bool columns_check_spaces(struct import *im, struct bytes *raw)
     return false;
 }
 
+err_t columns_check_flaw(const struct import *im, struct fail *fail)
+{
+    static const char *const texts[] = {
+        [CSV_MIXED_ESCAPES] = "The escape character has two meanings in one field",
+        [CSV_AFTER_QUOTE] = "Text follows the closing quote of a field",
+        [CSV_UNCLOSED] = "The file ends inside a quoted field",
+    };
+    const struct csv_reader *csv = &im->source.csv;
+    const struct csv_dialect *d = &csv->dialect;
+    bool is_mixed = csv->flaw == CSV_MIXED_ESCAPES;
+    if (csv->flaw == CSV_SOUND || (is_mixed && im->j->options.given[COPY_ESCAPE]))
+        return OK;
+    struct buf text = buf_in(fail->arena);
+    buf_put_str(&text, texts[csv->flaw]);
+    if (csv->drops_escape) {
+        buf_printf(&text, "; if %.*s is an ordinary character in this file, specify WITH ESCAPE = ",
+                   (int)d->escape.n, d->escape.p);
+        buf_put_quoted(&text, '\'', bytes_of(d->quote.p, d->quote.n));
+    } else {
+        buf_put_str(&text, "; a quote inside quotes must be doubled, or follow the character that "
+                           "the option ESCAPE names");
+    }
+    if (is_mixed) {
+        buf_put_str(&text, ", and otherwise ESCAPE = ");
+        buf_put_quoted(&text, '\'', bytes_of(d->escape.p, d->escape.n));
+    }
+    err_t err = fail_set(fail, ERR_INVALID, "%.*s", BYTES_FMT(buf_bytes(&text)));
+    for (uint32_t i = 0; i < im->columns_count; i++)
+        if (im->cells_at.of[i] == csv->flaw_index)
+            fail->name = im->columns[i].name;
+    return err;
+}
+
 /* --- hints ------------------------------------------------------------------------------------ */
 
 /* Is there an escape character in front of what ends a cell or its quotes? */
@@ -404,7 +441,7 @@ void columns_hint(struct import *im, struct bytes raw)
     if (other) {
         copy_warn(im->j, "%s seems to use %s as its delimiter: specify WITH DELIMITER = %s\n",
                   copy_source_name(&im->source), delimiter_name(other), delimiter_name(other));
-    } else if (has_escape(d, raw)) {
+    } else if (im->source.csv.flaw == CSV_SOUND && has_escape(d, raw)) {
         copy_warn(im->j,
                   "in line %llu of %s, %.*s escapes the character after it; specify WITH ESCAPE = "
                   "'%.*s' if it is an ordinary character in this file\n",
