@@ -503,8 +503,9 @@ static bool is_quiet(const struct sim_node *n)
             return false;
     for (uint16_t i = 0; i < n->node.topology.shards; i++) {
         const struct shard *s = &n->machines.shards[i];
-        if (s->host.requests_count || s->host.requests_bytes || s->log_out || !file_scheduler_is_idle(&s->file) ||
-            s->out.head || !shard_runs_are_idle(s) || !shard_parts_are_idle(s))
+        if (s->host.requests_count || s->host.requests_bytes || s->log_out ||
+            !file_scheduler_is_idle(&s->file) || s->out.head || !shard_runs_are_idle(s) ||
+            !shard_parts_are_idle(s))
             return false;
     }
     return n->sim->options.oracle ||
@@ -526,10 +527,10 @@ static void describe_lent(const struct sim_node *n)
     for (uint16_t i = 0; i < n->node.topology.shards; i++) {
         const struct shard *s = &n->machines.shards[i];
         printf("    shard %u: %u requests, %zu bytes charged,%s%s%s%s%s%s\n", i,
-               s->host.requests_count, s->host.requests_bytes,
-               s->log_out ? " log out" : "", s->flush_work ? " flush out" : "",
-               file_scheduler_is_idle(&s->file) ? "" : " jobs", s->out.head ? " messages" : "",
-               shard_runs_are_idle(s) ? "" : " runs", shard_parts_are_idle(s) ? "" : " parts");
+               s->host.requests_count, s->host.requests_bytes, s->log_out ? " log out" : "",
+               s->flush_work ? " flush out" : "", file_scheduler_is_idle(&s->file) ? "" : " jobs",
+               s->out.head ? " messages" : "", shard_runs_are_idle(s) ? "" : " runs",
+               shard_parts_are_idle(s) ? "" : " parts");
         list_for_each(it, &s->host.requests)
         {
             const struct request *r = container_of(it, struct request, link);

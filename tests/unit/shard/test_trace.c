@@ -227,6 +227,7 @@ static void test_a_trace_is_bounded(void **state)
     char rows[300][256];
     struct buf b = {0};
     start(&f);
+    f.w.node.limits.memory_bytes_max = 4 << 20;
     buf_put_str(&b, "BEGIN UNLOGGED BATCH ");
     for (int i = 0; i < 400; i++)
         buf_printf(&b, "DELETE FROM k.t WHERE a = %d; ", i);
