@@ -790,7 +790,8 @@ static void show_leaving(struct world *w)
     struct view *v = world_neighbour(w, true, now->schema, now->epoch + 1);
     v->members[v->self].is_leaving = true;
     v->members[v->self].takes_clients = false;
-    v->changes = (struct view_changes){CHANGE_BOTH, v->epoch, v->epoch, 1, false};
+    v->changes = (struct view_changes){
+        .step = CHANGE_BOTH, .step_epoch = v->epoch, .since_epoch = v->epoch, .since_s = 1};
     world_show(w, v);
 }
 

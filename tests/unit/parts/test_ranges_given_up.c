@@ -50,7 +50,8 @@ static struct view *view_of(struct world *w, enum shown what, uint64_t epoch)
     if (what == JOINING || what == LEAVING) {
         in.next_tokens = tokens;
         in.next_tokens_count = after;
-        in.changes = (struct view_changes){CHANGE_BOTH, epoch, epoch, 1, false};
+        in.changes = (struct view_changes){
+            .step = CHANGE_BOTH, .step_epoch = epoch, .since_epoch = epoch, .since_s = 1};
     }
     struct view *v;
     assert_int_equal(view_new(&in, &v, NULL), OK);
@@ -227,7 +228,8 @@ static void test_given_up_while_down(void **state)
     begin(&w, &c);
     show(&w, JOINED, 101);
     struct view *copying = view_of(&w, JOINED, 102);
-    copying->changes = (struct view_changes){CHANGE_COPY, 102, 102, 1, false};
+    copying->changes = (struct view_changes){
+        .step = CHANGE_COPY, .step_epoch = 102, .since_epoch = 102, .since_s = 1};
     copying->next = view_of(&w, LEAVING, 102);
     world_show(&w, copying);
     assert_true(is_wary(&w));
