@@ -18,7 +18,7 @@ struct restore {
     uint64_t incarnation;
     struct restore_map map;
     const struct token_set *tokens;
-    bool has_left_out;
+    bool is_kept, has_left_out;
     struct cursor cursor;
     struct buf chunk; /* the wanted partitions of the cursor's chunk */
     struct buf mutation;
@@ -78,12 +78,29 @@ static err_t read_chunk(struct restore *r, struct now now)
     return select_partitions(r);
 }
 
-static err_t begin_step(struct restore *r, struct now now, const struct table **table_out)
+/* Once the store may release the table, a flush can empty it at any time. A read would take that
+ * for the end of the rows. */
+static err_t check_kept(const struct restore *r, struct fail *fail)
+{
+    const struct level_table *record = store_kept_record(r->to, r->was);
+    if (record && record_is_kept(&r->to->keep, &r->to->pending, record))
+        return OK;
+    return fail_set(fail, ERR_NOT_FOUND,
+                    "the snapshot of %.*s.%.*s was deleted while it was being restored",
+                    BYTES_FMT(r->was->keyspace), BYTES_FMT(r->was->name));
+}
+
+static err_t begin_step(struct restore *r, struct now now, const struct table **table_out,
+                        struct fail *fail)
 {
     *table_out = schema_live_table(r->to->schema, &r->id, r->incarnation);
     if (*table_out == NULL)
         return ERR_NOT_FOUND;
-    return r->written == r->chunk.n && r->more ? read_chunk(r, now) : OK;
+    if (r->written < r->chunk.n || !r->more)
+        return OK;
+    if (r->is_kept)
+        TRY(check_kept(r, fail));
+    return read_chunk(r, now);
 }
 
 err_t store_restore_step(struct restore *r, struct now now, uint64_t *seq, bool *done,
@@ -91,17 +108,18 @@ err_t store_restore_step(struct restore *r, struct now now, uint64_t *seq, bool 
 {
     const struct table *t;
     *done = false;
-    TRY(begin_step(r, now, &t));
+    TRY(begin_step(r, now, &t, fail));
     TRY(write_chunk(r, t, now, seq, fail));
     *done = !r->more;
     return OK;
 }
 
-err_t store_restore_take(struct restore *r, struct now now, struct bytes *rows_out, bool *done)
+err_t store_restore_take(struct restore *r, struct now now, struct bytes *rows_out, bool *done,
+                         struct fail *fail)
 {
     const struct table *t;
     *done = false;
-    TRY(begin_step(r, now, &t));
+    TRY(begin_step(r, now, &t, fail));
     *rows_out = bytes_skip(buf_bytes(&r->chunk), r->written);
     r->written = r->chunk.n;
     *done = !r->more && rows_out->n == 0;
@@ -148,6 +166,7 @@ err_t store_restore_begin(struct store *s, struct restore_source source, struct 
                           .id = t->id,
                           .incarnation = t->incarnation,
                           .tokens = source.tokens,
+                          .is_kept = source.directory == NULL,
                           .more = true};
     err_t err = restore_map_init(&r->map, from, t, fail);
     if (err == OK)

@@ -34,15 +34,15 @@ err_t store_restore_begin(struct store *s, struct restore_source source, struct 
                           struct fail *fail) MUST_USE;
 /* Writes a chunk. *seq is the log's sequence number of the last write. *done is set at the end.
  *   ERR_OVERLOADED  the memtables are full: go on after a flush
- *   ERR_NOT_FOUND   the table is gone, or was emptied meanwhile
+ *   ERR_NOT_FOUND   the table is gone, or was emptied meanwhile; or the source is no longer kept
  *   ERR_INVALID     with a message: the table does not take the TTL of a value
  *   ERR_CORRUPT     a value of the copy is damaged; what stands before it was written */
 err_t store_restore_step(struct restore *r, struct now now, uint64_t *seq, bool *done,
                          struct fail *fail) MUST_USE;
 /* Does the same as a step, but leaves it to the caller to write the chunk, with the map below.
  * *rows_out is laid out as the result of a read, may be empty, and is valid until the next step. */
-err_t store_restore_take(struct restore *r, struct now now, struct bytes *rows_out,
-                         bool *done) MUST_USE;
+err_t store_restore_take(struct restore *r, struct now now, struct bytes *rows_out, bool *done,
+                         struct fail *fail) MUST_USE;
 const struct restore_map *store_restore_map(const struct restore *r);
 /* True if a partition has been left out because of its token. */
 bool store_restore_has_left_out(const struct restore *r);

@@ -86,7 +86,8 @@ struct room_for_snapshot {
 
 /* Decides whether a snapshot of these tables can be added to the automatic ones in the list, and to
  * so many that are pending. */
-static struct room_for_snapshot find_room(const struct snapshot_list *all, size_t pending_count,
+static struct room_for_snapshot find_room(struct admin *a, const struct snapshot_list *all,
+                                          size_t pending_count,
                                           const struct snapshot_tables *tables)
 {
     struct map names = snapshot_tables_by_name(tables);
@@ -98,7 +99,8 @@ static struct room_for_snapshot find_room(const struct snapshot_list *all, size_
             is_namesake &= map_get(&names, bytes_str(t->name)) != NULL;
         count += m->is_kept;
         namesakes_count += is_namesake;
-        if (is_namesake && (oldest == NULL || m->created_ms < oldest->created_ms))
+        if (is_namesake && (oldest == NULL || m->created_ms < oldest->created_ms) &&
+            !snapshot_is_being_restored(a, m))
             oldest = m;
     }
     map_free(&names);
@@ -286,7 +288,7 @@ static void save(struct admin_request *r, struct attempted_loss *l, struct snaps
     if (tables.count == 0 || !l->is_done)
         return;
     x->has_written = true;
-    struct snapshot_manifest *displaced = find_room(all, 0, &tables).displaced;
+    struct snapshot_manifest *displaced = find_room(r->admin, all, 0, &tables).displaced;
     if (displaced)
         displace(r, displaced);
 }
@@ -447,7 +449,7 @@ err_t snapshot_clear_pending(struct admin_request *r, const char *tag, int64_t l
 static bool has_room(struct admin_request *r)
 {
     struct snapshot_list all = snapshot_list_all(r->admin, &r->arena);
-    return !find_room(&all, count_pending(r->admin), r->state).is_full;
+    return !find_room(r->admin, &all, count_pending(r->admin), r->state).is_full;
 }
 
 /* An empty table gets no snapshot, and displaces none. */

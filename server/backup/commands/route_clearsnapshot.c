@@ -126,8 +126,8 @@ void route_clearsnapshot(struct admin_request *r)
 
 /* --- Expiry ----------------------------------------------------------------------------------- */
 
-/* How soon an expired snapshot is looked at again if the node's time is unsure. */
-enum { UNSURE_MS = 1000 };
+/* How soon an expired snapshot is looked at again if it cannot be deleted yet. */
+enum { POSTPONED_MS = 1000 };
 
 static void expired_done(void *ctx, struct admin_request *r)
 {
@@ -159,8 +159,9 @@ void admin_expire_snapshots(struct admin *a)
             continue;
         struct fail fail = {.arena = &arena};
         int64_t left_ms = m->expires_ms - snapshot_now_ms(a);
-        if (left_ms <= 0 && control_time_is_unsure(a->control))
-            left_ms = UNSURE_MS;
+        if (left_ms <= 0 &&
+            (control_time_is_unsure(a->control) || snapshot_is_being_restored(a, m)))
+            left_ms = POSTPONED_MS;
         any |= left_ms <= 0;
         if (left_ms <= 0 && d->snapshots->remove(a->options.ctx, m->directory, &fail) != OK)
             left_ms = RETRY_MS;

@@ -35,6 +35,7 @@ struct restoring {
     bool lacks_grants; /* of a table that is created */
     enum consistency cl;
     int64_t began_ms;
+    json_int_t checked_count; /* of the snapshots that canrestore has found */
     /* The arguments of the steps. Their "first" has the tables that had never been written to. */
     json_t *step_args;
     /* See restorepart_merge(). */
@@ -49,6 +50,19 @@ static void restoring_free(struct admin_request *r)
     restore_drops_free(&x->drops);
     json_decref(x->step_args);
     json_decref(x->answer);
+}
+
+bool snapshot_is_being_restored(struct admin *a, const struct snapshot_manifest *m)
+{
+    list_for_each(it, &a->requests)
+    {
+        const struct admin_request *r = container_of(it, struct admin_request, item);
+        const struct restoring *x = r->clean_up == restoring_free && !r->answered ? r->state : NULL;
+        for (size_t i = 0; x && i < x->questions_count; i++)
+            if (strcmp(x->questions[i].manifest->directory, m->directory) == 0)
+                return true;
+    }
+    return false;
 }
 
 /* --- The answer ------------------------------------------------------------------------------- */
@@ -597,6 +611,9 @@ static void nodes_restored(struct admin_request *r)
         return;
     json_object_del(x->answer, "snapshots");
     restorepart_merge(x->answer, (json_t *)relay_sum(r));
+    if (number_at(x->answer, "snapshots") < x->checked_count)
+        warn(x, bytes_str("a snapshot was deleted, or its node went down, before it was restored"),
+             true);
     if (!admin_flag(r, "local"))
         report_coverage(r);
     const json_t *a = complete_answer(x);
@@ -643,6 +660,7 @@ static void nodes_checked(struct admin_request *r)
     json_t *first = json_object_get(relay_sum(r), "first");
     if (first)
         json_object_set(x->step_args, "first", first);
+    x->checked_count = number_at(relay_sum(r), "snapshots");
     x->after_statements = restore_on_nodes;
     make_next(r);
 }

@@ -31,6 +31,8 @@ void snapshot_log_deletion(struct admin *a, const char *tag, const char *what);
  * any if it is NULL, from before limit_ms. In auto_snapshot.c. */
 err_t snapshot_clear_pending(struct admin_request *r, const char *tag, int64_t limit_ms,
                              struct fail *fail) MUST_USE;
+/* True if a command or step on this node is restoring it. In route_restoresnapshot.c. */
+bool snapshot_is_being_restored(struct admin *a, const struct snapshot_manifest *m);
 /* True if the request names "keyspace.table" or its keyspace, or names nothing. */
 bool snapshot_is_asked(struct admin_request *r, const char *table);
 /* True if the node can have snapshots. Otherwise the request has been refused. */

@@ -231,7 +231,7 @@ static bool must_send(struct upkeep *u)
 static err_t send_chunk(struct upkeep *u, bool *done)
 {
     struct snapshot_sending *x = &u->sending;
-    TRY(store_restore_take(u->restore, u->shard->host.now, &x->write.rows, done));
+    TRY(store_restore_take(u->restore, u->shard->host.now, &x->write.rows, done, &ask_of(u)->fail));
     if (x->write.rows.n == 0)
         return OK;
     x->write.map = store_restore_map(u->restore);

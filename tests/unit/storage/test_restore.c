@@ -332,9 +332,18 @@ static void test_kept(void **state)
     after = content(&n, node_find(&n, "u"));
     assert_same(&before, &after);
 
-    store_keep(n.store, &kept, 1); /* the first one stays */
-    node_flush(&n);
+    /* It is released in the middle of a restore. */
     const struct table *dropped = schema_table(was, bytes_str("ks"), bytes_str("t"));
+    struct bytes rows;
+    bool done;
+    check_ok(store_restore_begin(n.store, copy_in(NULL), was, dropped, node_find(&n, "u"), &r, &f),
+             &f, "begin");
+    check_ok(store_restore_take(r, n.now, &rows, &done, &f), &f, "take");
+    store_keep(n.store, &kept, 1); /* the first one stays */
+    assert_int_equal(store_restore_take(r, n.now, &rows, &done, &f), ERR_NOT_FOUND);
+    node_flush(&n);
+    assert_int_equal(store_restore_take(r, n.now, &rows, &done, &f), ERR_NOT_FOUND);
+    store_restore_end(r);
     assert_int_equal(
         store_restore_begin(n.store, copy_in(NULL), was, dropped, node_find(&n, "u"), &r, &f),
         ERR_NOT_FOUND);
