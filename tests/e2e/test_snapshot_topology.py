@@ -181,3 +181,23 @@ def test_a_keyspace_whose_tables_had_rows_on_different_nodes(make_cluster):
     assert [len(c.query(f'SELECT k FROM ks.{t}').rows) for t in 'tuv'] == [len(KEYS), 1, 1]
     nodetool(second, 'clearsnapshot', '--all')
     assert 'may be missing' in nodetool(first, *words, status=2)
+
+
+def test_unrelated_snapshots_with_one_tag(make_cluster):
+    ring = Ring(make_cluster, 2, 2)
+    first, second = ring.nodes
+    path = ring.snapshot(second) / 'manifest.json'
+    text = path.read_text()
+    manifest = json.loads(text)
+    del manifest['crc32c']
+    path.write_text(json.dumps(manifest | {'created_ms': manifest['created_ms'] - 7200_000}))
+    assert 'more than an hour apart' in restore(first, status=1)
+    path.write_text(text)
+
+    nodetool(first, 'clearsnapshot', '-t', 's')
+    nodetool(first, 'snapshot', '-t', 's', 'ks')
+    said = restore(first, status=1)
+    assert all(words in said for words in ('dropped or truncated', first, second, '--local'))
+    assert ring.keys() == []
+    restore(second, '--local')
+    assert ring.keys() == KEYS

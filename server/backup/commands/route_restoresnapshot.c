@@ -18,6 +18,12 @@
 #include "server/backup/commands/restore_purges.h"
 #include "server/backup/commands/route_snapshot.h"
 #include "server/backup/commands/snapshot_coverage.h"
+#include "server/backup/documents/restorable.h"
+
+#include <stdlib.h>
+
+/* Snapshots with one tag count as one if they were taken within this time. */
+enum { SPREAD_MS_MAX = 3600 * 1000 };
 
 struct restoring {
     /* One question for each directory of the snapshot that has wanted rows. */
@@ -69,7 +75,8 @@ bool snapshot_is_being_restored(struct admin *a, const struct snapshot_manifest 
 
 /* The answer of a step has counts: "rows", "snapshots", "sent" and "shortfalls", each of which has
  * a warning. It has sets, which are objects: "tables" with rows, "made", "warnings", "first", and
- * "found", the wanted tables and their keyspaces. "parts" is for snapshot_coverage.h. */
+ * "found", the wanted tables and their keyspaces. "parts" is for snapshot_coverage.h, and
+ * "origins" for refuse_mixed(). */
 void restorepart_merge(json_t *sum, json_t *answer)
 {
     const char *name;
@@ -155,6 +162,17 @@ static void add_copy(struct admin_request *r, const struct snapshot_manifest *m,
     buf_put(&x->copies, &copy, sizeof copy);
 }
 
+static void note_origin(struct admin_request *r, const struct snapshot_manifest *m,
+                        const struct snapshot_table *t)
+{
+    const struct restoring *x = r->state;
+    json_array_append_new(json_member(x->answer, "origins", json_array),
+                          json_pack("{s:s,s:s,s:I,s:o}", "table", t->name, "identity",
+                                    identity_of(r, t->id, t->incarnation), "created_ms",
+                                    (json_int_t)m->created_ms, "address",
+                                    json_of_ip(r->admin->node->internode)));
+}
+
 /* Checks a wanted table of the manifest, and notes the statements that create it if it is missing.
  * The snapshot's schema is read into *was unless it has been. */
 static err_t plan_table(struct admin_request *r, const struct snapshot_manifest *m,
@@ -172,6 +190,8 @@ static err_t plan_table(struct admin_request *r, const struct snapshot_manifest 
     TRY(restore_check_table(r, &x->statements, t, name, fail));
     note(x, "found", bytes_str(name));
     note(x, "found", t->keyspace);
+    if (!m->is_kept && !t->is_system)
+        note_origin(r, m, entry);
     if (entry->shards.count && !t->is_system) /* even a new cluster has written to those */
         add_copy(r, m, entry, t);
     if (exists)
@@ -651,11 +671,54 @@ static bool refuse_unknown(struct admin_request *r, const char *argument)
     return r->answered;
 }
 
+/* Returns why two snapshots of a table do not belong together, or NULL. */
+static const char *mismatch_of(const json_t *a, const json_t *b)
+{
+    if (!json_equal(json_object_get(a, "identity"), json_object_get(b, "identity")))
+        return "the table was dropped or truncated between them";
+    return llabs(number_at(a, "created_ms") - number_at(b, "created_ms")) > SPREAD_MS_MAX
+               ? "they were taken more than an hour apart"
+               : NULL;
+}
+
+/* Each node chooses its own tags, so one tag may name unrelated snapshots. Returns true after a
+ * refusal. */
+static bool refuse_mixed(struct admin_request *r)
+{
+    const json_t *all = json_object_get(relay_sum(r), "origins");
+    json_t *oldest = json_object(), *origin;
+    size_t i;
+    json_array_foreach(all, i, origin)
+    {
+        const json_t *other = json_object_get(oldest, text_at(origin, "table"));
+        if (other == NULL || number_at(origin, "created_ms") < number_at(other, "created_ms"))
+            json_object_set(oldest, text_at(origin, "table"), origin);
+    }
+    json_array_foreach(all, i, origin)
+    {
+        const json_t *other = json_object_get(oldest, text_at(origin, "table"));
+        const char *why = other ? mismatch_of(other, origin) : NULL;
+        if (why && !r->answered)
+            admin_refuse(r, 409,
+                         "nothing was restored: the snapshots %s of %s on %s (%s) and on %s (%s) "
+                         "do not belong together, because %s. Clear the wrong one, or restore "
+                         "each one that you want on its node with --local",
+                         admin_text(r, "tag"), text_at(origin, "table"), text_at(other, "address"),
+                         backup_time_text(&r->arena, number_at(other, "created_ms")),
+                         text_at(origin, "address"),
+                         backup_time_text(&r->arena, number_at(origin, "created_ms")), why);
+    }
+    json_decref(oldest);
+    return r->answered;
+}
+
 static void nodes_checked(struct admin_request *r)
 {
     struct restoring *x = r->state;
     if (refuse_failures(r, "nothing was restored") || refuse_unknown(r, "keyspaces") ||
         refuse_unknown(r, "tables"))
+        return;
+    if (!admin_flag(r, "local") && refuse_mixed(r))
         return;
     json_t *first = json_object_get(relay_sum(r), "first");
     if (first)
