@@ -152,8 +152,11 @@ def automatic(node):
 
 def test_a_node_that_is_down_stops_the_restore_before_it_begins(make_cluster):
     ring = Ring(make_cluster, 3, 3)
-    first, _, third = ring.nodes
+    first, second, third = ring.nodes
+    nodetool(third, 'clearsnapshot', '-t', 's')
     restore(first)
+    nodetool(second, 'clearsnapshot', '-t', 's')
+    assert 'too few replicas of ks.t' in restore(first, status=1)
     ring.cluster.stop(third)
     ring.cluster.sees(first, 'ks.t')
     ring.cluster.wire(first).query('DROP TABLE ks.t')

@@ -433,7 +433,6 @@ static void check_purges(struct admin_request *r)
     for (size_t i = 0; i < copies.count; i++)
         if (copies.items[i].is_first)
             note(x, "first", bytes_str(copies.items[i].table));
-    json_object_del(x->answer, "parts");
     admin_answer(r, json_incref(x->answer));
 }
 
@@ -590,20 +589,45 @@ static bool refuse_failures(struct admin_request *r, const char *outcome)
     return failures != NULL;
 }
 
-static void report_coverage(struct admin_request *r)
+/* Returns the tables among those "found" in the answer whose coverage is that or worse. */
+static struct names covered_at_best(struct admin_request *r, const json_t *answer,
+                                    enum snapshot_coverage best)
 {
-    struct restoring *x = r->state;
     struct names partial = names_in(&r->arena);
     const char *name;
     json_t *value;
-    json_object_foreach(json_object_get(x->answer, "found"), name, value)
+    json_object_foreach(json_object_get(answer, "found"), name, value)
     {
         const char *dot = strchr(name, '.');
         if (dot &&
             !is_system(control_view(r->admin->control), bytes_of(name, (size_t)(dot - name))) &&
-            !snapshot_coverage_is_whole(json_object_get(relay_sum(r), "parts"), name))
+            snapshot_coverage_of(json_object_get(relay_sum(r), "parts"), name) >= best)
             names_add(&partial, bytes_str(name));
     }
+    return partial;
+}
+
+/* An automatic snapshot is not refused, because nodes without rows take none. Returns true after a
+ * refusal. */
+static bool refuse_stale(struct admin_request *r)
+{
+    const struct restoring *x = r->state;
+    struct names stale = covered_at_best(r, relay_sum(r), COVERAGE_MAY_BE_STALE);
+    if (stale.count && !json_object_get(x->step_args, "kept"))
+        admin_refuse_err(
+            r, ERR_INVALID,
+            arena_printf(&r->arena,
+                         "nothing was restored: too few replicas of %s have the snapshot, so it "
+                         "may lack writes and deletions that were acknowledged at QUORUM. To "
+                         "accept that, run the command with --local on each node that has it",
+                         names_text(&stale, &r->arena)));
+    return r->answered;
+}
+
+static void report_coverage(struct admin_request *r)
+{
+    struct restoring *x = r->state;
+    struct names partial = covered_at_best(r, x->answer, COVERAGE_HAS_GAPS);
     if (partial.count)
         warn(x,
              arena_printf(&r->arena,
@@ -718,7 +742,7 @@ static void nodes_checked(struct admin_request *r)
     if (refuse_failures(r, "nothing was restored") || refuse_unknown(r, "keyspaces") ||
         refuse_unknown(r, "tables"))
         return;
-    if (!admin_flag(r, "local") && refuse_mixed(r))
+    if (!admin_flag(r, "local") && (refuse_mixed(r) || refuse_stale(r)))
         return;
     json_t *first = json_object_get(relay_sum(r), "first");
     if (first)

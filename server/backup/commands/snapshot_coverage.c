@@ -21,7 +21,7 @@ json_t *snapshot_coverage_part(const struct snapshot_manifest *m,
             if (bytes_equal_str(snapshot_table_keyspace(t), ranges->keyspace))
                 json_object_set_new(tables, t->name, json_true());
     }
-    json_int_t needed = m->is_kept ? (ranges->replicas_count + 1) / 2 : 1;
+    json_int_t needed = (ranges->replicas_count + 1) / 2;
     return json_pack("{s:s,s:o*,s:I,s:o}", "keyspace", ranges->keyspace, "tables", tables, "needed",
                      needed, "tokens", tokens);
 }
@@ -45,7 +45,7 @@ static int by_token(const void *a, const void *b)
     return (x->token > y->token) - (x->token < y->token);
 }
 
-bool snapshot_coverage_is_whole(const json_t *parts, const char *table)
+enum snapshot_coverage snapshot_coverage_of(const json_t *parts, const char *table)
 {
     struct buf list = {0};
     int64_t needed = 1, depth = 0, reached = TOKEN_MIN.value;
@@ -63,10 +63,15 @@ bool snapshot_coverage_is_whole(const json_t *parts, const char *table)
     size_t count = list.n / sizeof *edges;
     if (count)
         qsort(edges, count, sizeof *edges, by_token);
-    for (size_t i = 0; i < count && (edges[i].token == reached || depth >= needed); i++) {
+    bool has_gaps = false, may_be_stale = false;
+    for (size_t i = 0; i < count; i++) {
+        has_gaps |= edges[i].token != reached && depth == 0;
+        may_be_stale |= edges[i].token != reached && depth > 0 && depth < needed;
         reached = edges[i].token;
         depth += edges[i].step;
     }
     buf_free(&list);
-    return reached == TOKEN_MAX.value;
+    if (may_be_stale)
+        return COVERAGE_MAY_BE_STALE;
+    return has_gaps || reached != TOKEN_MAX.value ? COVERAGE_HAS_GAPS : COVERAGE_WHOLE;
 }

@@ -6,13 +6,19 @@
 
 #include "server/backup/documents/snapshot_manifest.h"
 
-/* Describes the part of a manifest that is in the keyspace of these ranges.
- *
- * An automatic snapshot stands for all acknowledged writes, so it needs enough replicas of each
- * range to meet every quorum. Any other stands only for the rows of the nodes that took it. */
+/* Describes the part of a manifest that is in the keyspace of these ranges. */
 json_t *snapshot_coverage_part(const struct snapshot_manifest *m,
                                const struct snapshot_ranges *ranges);
-/* True if an array of such parts covers all tokens of "keyspace.table". */
-bool snapshot_coverage_is_whole(const json_t *parts, const char *table);
+
+enum snapshot_coverage {
+    /* Each token is in the snapshots of enough replicas to meet every quorum. */
+    COVERAGE_WHOLE,
+    /* Some tokens are in no snapshot, and the others in enough. */
+    COVERAGE_HAS_GAPS,
+    /* Some tokens are only in the snapshots of replicas that may have missed writes. */
+    COVERAGE_MAY_BE_STALE,
+};
+/* Tells how an array of such parts covers "keyspace.table". */
+enum snapshot_coverage snapshot_coverage_of(const json_t *parts, const char *table);
 
 #endif
