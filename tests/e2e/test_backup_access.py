@@ -1,5 +1,7 @@
 """Backups, restores, snapshots and imports respect permissions and masks, and are logged."""
 
+import re
+
 import pytest
 from cassandra import Unauthorized
 from cassandra.auth import PlainTextAuthProvider
@@ -255,3 +257,23 @@ def test_the_superuser_is_restored_or_named(shop, make_shop):
     assert 'cassandra differs from the backup in: password' in said
     assert 'app differs from the backup in: password, LOGIN' in said
     used.run('-u', 'cassandra', '-pw', 'chosen', 'flush')
+
+
+def tag_of(shop, statement):
+    """Returns the tag of the statement's automatic snapshot."""
+    def tags():
+        return set(re.findall(r'dropped-\S+', shop.run('listsnapshots')))
+    before = tags()
+    shop.cql(statement)
+    return clusters.eventually(lambda: tags() - before).pop()
+
+
+def test_only_a_drop_keyspace_stands_for_the_keyspace(shop):
+    shop.cql('CREATE TABLE shop.shop (k int PRIMARY KEY)', 'INSERT INTO shop.shop (k) VALUES (1)')
+    tag = tag_of(shop, 'DROP TABLE shop.shop')
+    tag_of(shop, 'DROP TABLE shop.cards')
+    assert 'cards' not in shop.run('restoresnapshot', '-t', tag)
+
+    shop.cql('GRANT SELECT ON KEYSPACE shop TO op')
+    shop.run('restoresnapshot', '-t', tag_of(shop, 'DROP KEYSPACE shop'))
+    assert shop.cql('SELECT k FROM shop.shop', role='op').one() == (1,)

@@ -11,6 +11,7 @@
  *
  * Before the statement is proposed, every node that is up says whether it has reached its limit of
  * snapshots. Afterwards no limit counts, because the rows would be lost. */
+#include "cql/access/resource.h"
 #include "cql/types/type.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/relay.h"
@@ -200,6 +201,25 @@ static void shards_told(struct admin_request *r)
     (have_all_answered(r) ? forget_done : end_attempt)(r);
 }
 
+static void record_grants(struct admin_request *r, const struct access *a,
+                          struct snapshot_manifest *m)
+{
+    struct buf all = buf_in(&r->arena);
+    for (uint32_t i = 0; a && i < a->roles_count; i++)
+        for (uint32_t k = 0; k < a->roles[i].grants_count; k++) {
+            const struct access_grant *g = &a->roles[i].grants[k];
+            if (!snapshot_has_dropped(m, resource_keyspace(g->resource),
+                                      resource_table(g->resource)))
+                continue;
+            struct snapshot_grant one = {arena_cstr(&r->arena, g->resource), a->roles[i].id,
+                                         g->permissions};
+            buf_put(&all, &one, sizeof one);
+        }
+    m->has_grants = true;
+    m->grants = (void *)all.p;
+    m->grants_count = all.n / sizeof *m->grants;
+}
+
 static err_t write_manifest(struct admin_request *r, const struct metadata_loss *loss,
                             struct snapshot_tables tables, struct fail *fail)
 {
@@ -208,9 +228,11 @@ static err_t write_manifest(struct admin_request *r, const struct metadata_loss 
     struct view *v = control_view_before(a->control, loss);
     struct snapshot_manifest m = snapshot_manifest_new(r, v, tables, tag_of(loss, &r->arena),
                                                        a->options.auto_snapshot_ttl_us / 1000);
-    view_unref(v);
     m.is_kept = true;
-    m.has_grants &= !loss->has_gap;
+    m.drops_keyspace = loss->drops_keyspace;
+    if (!loss->is_truncation && !loss->has_gap)
+        record_grants(r, v->access, &m);
+    view_unref(v);
     m.created_ms = loss->at.us / 1000;
     struct buf schema = buf_in(&r->arena);
     schema_encode(loss->before->schema, &schema);

@@ -5,7 +5,6 @@
  * The snapshot is listed once its files are synced and its directory has its name. */
 #include "server/backup/commands/route_snapshot.h"
 
-#include "cql/access/resource.h"
 #include "cql/schema/describe/describe.h"
 #include "cql/schema/table_label.h"
 #include "cql/types/calendar.h"
@@ -258,25 +257,6 @@ static void record_ranges(struct admin_request *r, const struct view *v,
     }
 }
 
-static void record_grants(struct admin_request *r, const struct access *a,
-                          struct snapshot_manifest *m)
-{
-    struct buf all = buf_in(&r->arena);
-    for (uint32_t i = 0; a && i < a->roles_count; i++)
-        for (uint32_t k = 0; k < a->roles[i].grants_count; k++) {
-            const struct access_grant *g = &a->roles[i].grants[k];
-            if (!snapshot_has_dropped(m, resource_keyspace(g->resource),
-                                      resource_table(g->resource)))
-                continue;
-            struct snapshot_grant one = {arena_cstr(&r->arena, g->resource), a->roles[i].id,
-                                         g->permissions};
-            buf_put(&all, &one, sizeof one);
-        }
-    m->has_grants = true;
-    m->grants = (void *)all.p;
-    m->grants_count = all.n / sizeof *m->grants;
-}
-
 struct snapshot_manifest snapshot_manifest_new(struct admin_request *r, const struct view *v,
                                                struct snapshot_tables tables, const char *tag,
                                                int64_t ttl_ms)
@@ -293,8 +273,6 @@ struct snapshot_manifest snapshot_manifest_new(struct admin_request *r, const st
                                   .cluster_id = uuid_text(v->cluster_id.b, &r->arena),
                                   .tables = tables};
     record_ranges(r, v, &m);
-    if (snapshot_tag_is_of_drop(tag))
-        record_grants(r, v->access, &m);
     return m;
 }
 

@@ -88,6 +88,7 @@ void snapshot_manifest_members(struct codec *c, void *value)
         codec_map(c, "ranges", ranges_members, &m->ranges, &m->ranges_count);
     if (codec_has(c, "cluster_id", m->cluster_id != NULL))
         codec_text(c, "cluster_id", &m->cluster_id, NULL);
+    codec_flag(c, "dropped_keyspace", &m->drops_keyspace);
     if (codec_has_noted(c, "grants", &m->has_grants))
         codec_array(c, "grants", grant_members, &m->grants, &m->grants_count);
 }
@@ -112,15 +113,27 @@ bool snapshot_manifest_decode(json_t *json, struct arena *a, struct snapshot_man
     return text_at(json, "tag") && json_is_array(json_object_get(json, "tables"));
 }
 
-bool snapshot_tag_is_of_drop(const char *tag)
+bool snapshot_is_of_drop(const struct snapshot_manifest *m)
 {
-    return bytes_starts_with(bytes_str(tag), bytes_str("dropped-"));
+    return m->is_kept && bytes_starts_with(bytes_str(m->tag), bytes_str("dropped-"));
 }
 
-/* The tag ends with the table's name if only one was dropped. */
+/* The tag ends with the table's name if only one was dropped, and otherwise with the keyspace's. */
+static bool tag_names_keyspace(const struct snapshot_manifest *m, struct bytes keyspace)
+{
+    if (m->tables.count == 1 && bytes_equal_str(keyspace, strchr(m->tables.items->name, '.') + 1))
+        return false;
+    return snapshot_is_of_drop(m) && bytes_equal_str(keyspace, strrchr(m->tag, '-') + 1);
+}
+
 bool snapshot_is_of_dropped_keyspace(const struct snapshot_manifest *m, struct bytes keyspace)
 {
-    return snapshot_tag_is_of_drop(m->tag) && bytes_equal_str(keyspace, strrchr(m->tag, '-') + 1);
+    if (m->cluster_id == NULL)
+        return tag_names_keyspace(m, keyspace);
+    snapshot_tables_for_each (t, &m->tables)
+        if (m->drops_keyspace && bytes_equal(snapshot_table_keyspace(t), keyspace))
+            return true;
+    return false;
 }
 
 bool snapshot_has_dropped(const struct snapshot_manifest *m, struct bytes keyspace,

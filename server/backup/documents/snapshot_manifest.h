@@ -24,6 +24,8 @@ struct snapshot_manifest {
     struct snapshot_ranges *ranges;
     size_t ranges_count;
     const char *cluster_id; /* NULL in snapshots of earlier releases */
+    /* True for the automatic snapshot of a DROP KEYSPACE. Earlier releases did not set it. */
+    bool drops_keyspace;
     /* True if the schema and the grants are those of the moment of a DROP. The grants are those on
      * all for which snapshot_has_dropped() is true. */
     bool has_grants;
@@ -57,8 +59,9 @@ static inline struct bytes snapshot_table_keyspace(const struct snapshot_table *
     return bytes_of(t->name, strcspn(t->name, "."));
 }
 
-/* These tell by the tag of an automatic snapshot what it was taken for. */
-bool snapshot_tag_is_of_drop(const char *tag);
+/* True for the automatic snapshot of a DROP TABLE or DROP KEYSPACE. */
+bool snapshot_is_of_drop(const struct snapshot_manifest *m);
+/* For a snapshot of an earlier release, this is a guess from its tag. */
 bool snapshot_is_of_dropped_keyspace(const struct snapshot_manifest *m, struct bytes keyspace);
 /* True if the snapshot of a DROP has that table or all of its keyspace. The table may be null. */
 bool snapshot_has_dropped(const struct snapshot_manifest *m, struct bytes keyspace,

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 enum { KEY_MAX = 32, PLACE_FREE = 0, RECORD_VERSION = 1 };
-enum { IS_TRUNCATION = 1, HAS_GAP = 2 };
+enum { IS_TRUNCATION = 1, HAS_GAP = 2, DROPS_KEYSPACE = 4 };
 /* As the version of a state, it makes 0.2.4 say that a newer release has written the metadata. */
 enum { ROLLBACK_BAR = 0xff };
 
@@ -83,7 +83,8 @@ static err_t write_loss(struct metadata *m, const struct metadata_loss *x)
     buf_u8(&b, x->tables_count ? RECORD_VERSION : PLACE_FREE);
     if (x->tables_count) {
         buf_be64(&b, (uint64_t)x->at.us);
-        buf_u8(&b, (x->is_truncation ? IS_TRUNCATION : 0) | (x->has_gap ? HAS_GAP : 0));
+        buf_u8(&b, (x->is_truncation ? IS_TRUNCATION : 0) | (x->has_gap ? HAS_GAP : 0) |
+                       (x->drops_keyspace ? DROPS_KEYSPACE : 0));
         buf_varint(&b, x->tables_count);
         for (size_t i = 0; i < x->tables_count; i++)
             buf_put(&b, x->tables[i]->id.b, sizeof(struct uuid));
@@ -215,6 +216,9 @@ static bool add_loss(struct metadata *m, struct metadata_state *before,
     memcpy(x.tables, tables.p, tables.n);
     buf_free(&tables);
     x.is_truncation = schema_table_by_id(after->schema, &x.tables[0]->id) != NULL;
+    x.drops_keyspace = true;
+    for (size_t i = 0; i < x.tables_count; i++)
+        x.drops_keyspace &= schema_keyspace(after->schema, x.tables[i]->keyspace) == NULL;
     insert(l, x);
     return true;
 }
@@ -247,6 +251,7 @@ static err_t load_loss(struct metadata *m, uint32_t place, struct bytes value, s
     uint8_t flags = cur_u8(&c);
     x.is_truncation = flags & IS_TRUNCATION;
     x.has_gap = flags & HAS_GAP;
+    x.drops_keyspace = flags & DROPS_KEYSPACE;
     uint64_t count = cur_varint(&c);
     bool is_good = cur_ok(&c) && version == RECORD_VERSION && count && m->state &&
                    count <= (size_t)(c.end - c.p) / sizeof(struct uuid);

@@ -23,6 +23,8 @@ struct metadata_loss {
     /* When this node learned of it. */
     struct wall_us at;
     bool is_truncation;
+    /* The keyspaces of all its tables were dropped. */
+    bool drops_keyspace;
     /* The node skipped entries, so grants and masks may have changed after that state. */
     bool has_gap;
     /* Tables of that state, at least one. */

@@ -11,7 +11,7 @@
 static void add(json_t *parts, const char *tag, uint32_t replicas_count, int64_t after, int64_t to)
 {
     struct snapshot_manifest m = {.tag = tag,
-                                  .is_kept = snapshot_tag_is_of_drop(tag),
+                                  .is_kept = strcmp(tag, "s") != 0,
                                   .tables = {&(struct snapshot_table){.name = "ks.t"}, 1}};
     struct snapshot_ranges ranges = {
         .keyspace = "ks",
