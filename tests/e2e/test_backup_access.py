@@ -1,5 +1,6 @@
 """Backups, restores, snapshots and imports respect permissions and masks, and are logged."""
 
+import json
 import re
 
 import pytest
@@ -89,6 +90,7 @@ def shop(make_shop, request):
 EVERYTHING = 'SELECT ON ALL KEYSPACES', 'UNMASK ON ALL KEYSPACES'
 CARDS = 'SELECT ON shop.cards', 'UNMASK ON shop.cards'
 SCRATCH = 'MODIFY ON KEYSPACE scratch', 'CREATE ON KEYSPACE scratch'
+UNMASKED = '--allow-unmasked-values'
 MASK = 'ALTER TABLE shop.cards ALTER card MASKED WITH '
 
 
@@ -153,12 +155,11 @@ def test_without_the_snapshot_of_the_drop_the_user_decides(shop):
     shop.run('backup', shop.place)
     shop.run('snapshot', '-t', 's', 'shop')
     shop.cql('ALTER TABLE shop.cards WITH allow_auto_snapshot = false', 'DROP TABLE shop.cards')
-    unmasked = '--allow-unmasked-values'
-    assert unmasked in shop.run('restorebackup', shop.place, status=1)
-    assert unmasked in shop.run('restoresnapshot', '-t', 's', status=1)
-    assert '--grants none' in shop.run('restorebackup', shop.place, unmasked, status=1)
+    assert UNMASKED in shop.run('restorebackup', shop.place, status=1)
+    assert UNMASKED in shop.run('restoresnapshot', '-t', 's', status=1)
+    assert '--grants none' in shop.run('restorebackup', shop.place, UNMASKED, status=1)
     for choice, card in ('none', 'refused'), ('backup', '4111'):
-        shop.run(*shop.into(f'shop.{choice}_'), unmasked, '--grants', choice)
+        shop.run(*shop.into(f'shop.{choice}_'), UNMASKED, '--grants', choice)
         assert shop.card('app', f'shop.{choice}_') == card
 
 
@@ -277,3 +278,27 @@ def test_only_a_drop_keyspace_stands_for_the_keyspace(shop):
     shop.cql('GRANT SELECT ON KEYSPACE shop TO op')
     shop.run('restoresnapshot', '-t', tag_of(shop, 'DROP KEYSPACE shop'))
     assert shop.cql('SELECT k FROM shop.shop', role='op').one() == (1,)
+
+
+def test_snapshots_of_an_earlier_release_are_of_this_cluster(shop):
+    shop.run('snapshot', '-t', 's', 'shop')
+    shop.cql(MASK + 'DEFAULT')
+    tag = tag_of(shop, 'DROP TABLE shop.cards')
+    for path in shop.cluster.directory.rglob('snapshots/*/manifest.json'):
+        path.write_text(json.dumps({k: v for k, v in json.loads(path.read_text()).items()
+                                    if k not in ('cluster_id', 'grants', 'crc32c')}))
+    assert UNMASKED in shop.run('restoresnapshot', '-t', 's', status=1)
+    shop.run('restoresnapshot', '-t', tag)
+
+
+def test_each_node_looks_for_the_masks_of_its_own_tables(make_cluster):
+    shop = Shop(make_cluster({'dc1': 2}, *FEATURES, 'authenticator=PasswordAuthenticator'), None)
+    shop.cql(f'CREATE KEYSPACE shop {ONE}', 'CREATE TABLE shop.t (k int PRIMARY KEY)',
+             'CREATE TABLE shop.cards (id int PRIMARY KEY, card text) '
+             'WITH allow_auto_snapshot = false')
+    shop.cluster.agree()
+    shop.run('snapshot', '-t', 's', '-kt', 'shop.t')
+    nodetool(shop.cluster.nodes[1], 'snapshot', '-t', 's', 'shop')
+    shop.cql(MASK + 'DEFAULT', 'DROP TABLE shop.cards')
+    shop.cluster.agree()
+    assert UNMASKED in shop.run('restoresnapshot', '-t', 's', status=1)

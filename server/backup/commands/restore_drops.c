@@ -14,7 +14,7 @@ static void list_drops(struct restore_drops *d)
     struct snapshot_list all = snapshot_list_all(d->request->admin, &d->request->arena);
     d->items = arena_array(&d->request->arena, struct restore_drop, all.count + 1);
     snapshot_list_for_each (m, &all)
-        if (m->is_kept && !m->bad_key && m->has_grants)
+        if (snapshot_is_of_drop(m) && !m->bad_key)
             d->items[d->count++].manifest = m;
 }
 
@@ -32,21 +32,35 @@ static bool has_original(const struct schema *s, const struct schema *saved, str
 }
 
 /* Only the last DROP of the name counts. It may be that of a restored copy with newer masks. */
-const struct restore_drop *restore_drops_find(struct restore_drops *d, const struct schema *saved,
-                                              struct bytes keyspace, struct bytes name)
+static struct restore_drop *last_drop(struct restore_drops *d, struct bytes keyspace,
+                                      struct bytes name)
 {
-    const struct table *t = name.p ? schema_table(saved, keyspace, name) : NULL;
     struct restore_drop *last = NULL;
-    if (has_original(present(d), saved, keyspace, t))
-        return NULL;
     if (d->items == NULL)
         list_drops(d);
     for (struct restore_drop *x = d->items; x < d->items + d->count; x++)
         if ((last == NULL || x->manifest->created_ms > last->manifest->created_ms) &&
             snapshot_has_dropped(x->manifest, keyspace, name))
             last = x;
+    return last;
+}
+
+bool restore_drops_is_last(struct restore_drops *d, const struct snapshot_manifest *m,
+                           const struct table *t)
+{
+    const struct restore_drop *last = last_drop(d, t->keyspace, t->name);
+    return last && strcmp(last->manifest->directory, m->directory) == 0;
+}
+
+const struct restore_drop *restore_drops_find(struct restore_drops *d, const struct schema *saved,
+                                              struct bytes keyspace, struct bytes name)
+{
+    const struct table *t = name.p ? schema_table(saved, keyspace, name) : NULL;
+    if (has_original(present(d), saved, keyspace, t))
+        return NULL;
+    struct restore_drop *last = last_drop(d, keyspace, name);
     struct fail ignored = {.arena = &d->request->arena};
-    return last &&
+    return last && last->manifest->has_grants &&
                    snapshot_read_schema(d->request, last->manifest, &last->schema, &ignored) ==
                        OK &&
                    has_original(last->schema, saved, keyspace, t)

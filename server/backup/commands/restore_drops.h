@@ -24,6 +24,9 @@ struct restore_drops {
  * snapshot of its DROP. For a view, or if the name is null, it is the DROP of the keyspace. */
 const struct restore_drop *restore_drops_find(struct restore_drops *d, const struct schema *saved,
                                               struct bytes keyspace, struct bytes name);
+/* True if m is the snapshot of the last DROP of a table with the name of t. */
+bool restore_drops_is_last(struct restore_drops *d, const struct snapshot_manifest *m,
+                           const struct table *t);
 /* Returns the schema that decides on the masks there: that of the DROP, or else the present one. */
 const struct schema *restore_drops_schema(struct restore_drops *d, const struct schema *saved,
                                           struct bytes keyspace, struct bytes name);

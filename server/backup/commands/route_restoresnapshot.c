@@ -42,7 +42,8 @@ struct restoring {
     enum consistency cl;
     int64_t began_ms;
     json_int_t checked_count; /* of the snapshots that canrestore has found */
-    /* The arguments of the steps. Their "first" has the tables that had never been written to. */
+    /* The arguments of the steps. Their "first" has the tables that had never been written to, and
+     * their "judged" those whose later masks have been looked for. */
     json_t *step_args;
     /* See restorepart_merge(). */
     json_t *answer;
@@ -173,6 +174,21 @@ static void note_origin(struct admin_request *r, const struct snapshot_manifest 
                                     json_of_ip(r->admin->node->internode)));
 }
 
+/* True if this node has to find out whether the table has got masks since the snapshot. For its own
+ * tables the node that relays a step has done that, and it may know more of the DROP. */
+static bool may_be_outdated(struct admin_request *r, const struct snapshot_manifest *m,
+                            const struct table *t, const char *name)
+{
+    struct restoring *x = r->state;
+    const struct view *v = control_view(r->admin->control);
+    if (has(x->step_args, "judged", name))
+        return false;
+    if (m->cluster_id)
+        return strcmp(m->cluster_id, uuid_text(v->cluster_id.b, &r->arena)) == 0;
+    /* An earlier release has recorded no cluster, and no grants at a DROP. */
+    return !restore_drops_is_last(&x->drops, m, t);
+}
+
 /* Checks a wanted table of the manifest, and notes the statements that create it if it is missing.
  * The snapshot's schema is read into *was unless it has been. */
 static err_t plan_table(struct admin_request *r, const struct snapshot_manifest *m,
@@ -187,6 +203,7 @@ static err_t plan_table(struct admin_request *r, const struct snapshot_manifest 
         return fail_set(fail, ERR_NOT_FOUND, "%s does not contain the definition of the table %s",
                         m->directory, name);
     x->statements.was = *was;
+    x->drops.is_copy_outdated = may_be_outdated(r, m, t, name);
     TRY(restore_check_table(r, &x->statements, t, name, fail));
     note(x, "found", bytes_str(name));
     note(x, "found", t->keyspace);
@@ -279,9 +296,6 @@ static err_t plan_manifest(struct admin_request *r, const struct snapshot_manife
     struct snapshot_tables wanted = snapshot_asked_tables(r, m);
     struct schema *was = NULL;
     const struct view *v = control_view(r->admin->control);
-    /* The node that relays a step has judged the masks, and may know more of the DROP. */
-    x->drops.is_copy_outdated = !is_step(r) && !(m->is_kept && m->has_grants) && m->cluster_id &&
-                                strcmp(m->cluster_id, uuid_text(v->cluster_id.b, &r->arena)) == 0;
     err_t err = m->is_kept && !is_step(r) ? note_kept(r, m, &was, fail) : OK;
     for (size_t i = 0; err == OK && i < wanted.count; i++)
         err = plan_table(r, m, &wanted.items[i], &was, fail);
@@ -396,6 +410,7 @@ static bool begin(struct admin_request *r)
     if (!is_step(r)) {
         json_object_del(x->step_args, "kept");
         json_object_del(x->step_args, "first");
+        json_object_del(x->step_args, "judged");
         json_object_set_new(x->step_args, "began_ms", json_integer(x->began_ms));
     }
     x->began_ms = number_at(x->step_args, "began_ms");
@@ -736,6 +751,13 @@ static bool refuse_mixed(struct admin_request *r)
     return r->answered;
 }
 
+static void note_judged(struct admin_request *r, const json_t *answer)
+{
+    const struct restoring *x = r->state;
+    json_object_update(json_member(x->step_args, "judged", json_object),
+                       json_object_get(answer, "found"));
+}
+
 static void nodes_checked(struct admin_request *r)
 {
     struct restoring *x = r->state;
@@ -747,6 +769,7 @@ static void nodes_checked(struct admin_request *r)
     json_t *first = json_object_get(relay_sum(r), "first");
     if (first)
         json_object_set(x->step_args, "first", first);
+    note_judged(r, relay_sum(r));
     x->checked_count = number_at(relay_sum(r), "snapshots");
     x->after_statements = restore_on_nodes;
     make_next(r);
@@ -759,6 +782,9 @@ static void nodes_checked(struct admin_request *r)
  * "shortfalls", "warnings": [texts]} */
 void route_restoresnapshot(struct admin_request *r)
 {
-    if (begin(r))
-        ask_nodes(r, "canrestore", nodes_checked);
+    if (!begin(r))
+        return;
+    const struct restoring *x = r->state;
+    note_judged(r, x->answer);
+    ask_nodes(r, "canrestore", nodes_checked);
 }
