@@ -220,6 +220,7 @@ static const struct admin_snapshots admin_snapshots = {
     .sync_dumps = snapshots_sync_dumps,
     .sync_places = snapshot_sync_places,
     .remove = snapshot_remove,
+    .supersede = snapshots_supersede,
     .remove_tables = snapshot_remove_tables,
     .has_trash = snapshot_has_trash,
     .empty_trash = snapshot_empty_trash,

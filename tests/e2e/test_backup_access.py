@@ -302,3 +302,18 @@ def test_each_node_looks_for_the_masks_of_its_own_tables(make_cluster):
     shop.cql(MASK + 'DEFAULT', 'DROP TABLE shop.cards')
     shop.cluster.agree()
     assert UNMASKED in shop.run('restoresnapshot', '-t', 's', status=1)
+
+
+@pytest.mark.parametrize('keeps_second', [True, False])
+def test_only_the_last_drop_of_a_name_is_trusted(shop, keeps_second):
+    shop.run('backup', shop.place)
+    restore = 'restoresnapshot', '-t', tag_of(shop, 'DROP TABLE shop.cards')
+    shop.run(*restore)
+    shop.cql('REVOKE SELECT ON shop.cards FROM app')
+    second = tag_of(shop, 'DROP TABLE shop.cards')
+    if not keeps_second:
+        shop.run('clearsnapshot', '-t', second)
+    assert '--grants none' in shop.run('restorebackup', shop.place, UNMASKED, status=1)
+    assert UNMASKED in shop.run(*restore, status=1)
+    assert 'grant them again' in shop.run(*restore, UNMASKED, status=2)
+    assert [shop.card(r, 'shop.cards') for r in ('app', 'cassandra')] == ['refused', '4111']

@@ -291,6 +291,32 @@ static struct snapshot_tables tables_to_save(struct admin_request *r,
     return out;
 }
 
+static bool drops_again(const struct metadata_loss *loss, const struct snapshot_manifest *m)
+{
+    if (loss->is_truncation || !snapshot_is_of_drop(m) || m->created_ms >= loss->at.us / 1000)
+        return false;
+    for (size_t i = 0; i < loss->tables_count; i++)
+        if (snapshot_has_dropped(m, loss->tables[i]->keyspace, loss->tables[i]->name))
+            return true;
+    return false;
+}
+
+/* Marks the snapshots of earlier DROPs of the same names. A damaged one is not trusted anyway. */
+static err_t supersede(struct admin_request *r, const struct metadata_loss *loss,
+                       struct snapshot_list *all, struct fail *fail)
+{
+    snapshot_list_for_each (m, all) {
+        struct fail own = {.arena = &r->arena};
+        if (m->is_superseded || !drops_again(loss, m))
+            continue;
+        err_t err = files(r)->supersede(m->directory, &own);
+        if (err != OK && err != ERR_CORRUPT)
+            return fail_set(fail, err, "%.*s", BYTES_FMT(own.message));
+        m->is_superseded = true;
+    }
+    return OK;
+}
+
 static void save(struct admin_request *r, struct attempted_loss *l, struct snapshot_list *all)
 {
     struct attempt *x = r->state;
@@ -306,6 +332,8 @@ static void save(struct admin_request *r, struct attempted_loss *l, struct snaps
         fail_set(&x->fail, ERR_IO, SNAPSHOT_PARTIAL_TEXT, strerror(all->error));
         return;
     }
+    if (supersede(r, loss, all, &x->fail) != OK)
+        return;
     l->is_done = tables.count == 0 || write_manifest(r, loss, tables, &x->fail) == OK;
     if (tables.count == 0 || !l->is_done)
         return;

@@ -37,7 +37,8 @@ static err_t check_later_masks(struct admin_request *r, const struct statements 
         return OK;
     return fail_set(fail, ERR_INVALID,
                     "%.*s.%.*s may have got masks since the copy was made, and this node has no "
-                    "snapshot of its DROP that tells. Create the table with its masks first, or "
+                    "snapshot of the last DROP of that name that tells. Create the table with its "
+                    "masks first, or "
                     "accept that with --allow-unmasked-values",
                     BYTES_FMT(saved->keyspace), BYTES_FMT(saved->name));
 }

@@ -42,7 +42,7 @@ static struct restore_drop *last_drop(struct restore_drops *d, struct bytes keys
         if ((last == NULL || x->manifest->created_ms > last->manifest->created_ms) &&
             snapshot_has_dropped(x->manifest, keyspace, name))
             last = x;
-    return last;
+    return last && !last->manifest->is_superseded ? last : NULL;
 }
 
 bool restore_drops_is_last(struct restore_drops *d, const struct snapshot_manifest *m,

@@ -21,7 +21,8 @@ struct restore_drops {
 };
 
 /* Returns the DROP of a table of the saved schema, or NULL if the table exists or this node has no
- * snapshot of its DROP. For a view, or if the name is null, it is the DROP of the keyspace. */
+ * snapshot of its DROP, or the name has been dropped again. For a view, or if the name is null, it
+ * is the DROP of the keyspace. */
 const struct restore_drop *restore_drops_find(struct restore_drops *d, const struct schema *saved,
                                               struct bytes keyspace, struct bytes name);
 /* True if m is the snapshot of the last DROP of a table with the name of t. */

@@ -38,7 +38,8 @@ struct restoring {
     admin_route *after_statements;
     struct buf copies; /* a struct restored_copy for each table with rows */
     bool is_unflushed; /* of any question */
-    bool lacks_grants; /* of a table that is created */
+    /* The grants on a table that is created are unknown, or are in the snapshot but outdated. */
+    bool lacks_grants, withholds_grants;
     enum consistency cl;
     int64_t began_ms;
     json_int_t checked_count; /* of the snapshots that canrestore has found */
@@ -216,6 +217,8 @@ static err_t plan_table(struct admin_request *r, const struct snapshot_manifest 
     bool has_keyspace = schema_keyspace(x->statements.is, t->keyspace) != NULL;
     x->lacks_grants |=
         !restore_drops_find(&x->drops, *was, t->keyspace, has_keyspace ? t->name : BYTES_NULL);
+    x->withholds_grants |=
+        m->grants_count && !restore_drops_find(&x->drops, *was, t->keyspace, t->name);
     statements_add_table(&x->statements, t, t->keyspace, t->name);
     statements_add_views(&x->statements, t, t->keyspace);
     note(x, "made", bytes_str(name));
@@ -341,7 +344,12 @@ static err_t check_plan(struct admin_request *r, const char *tag, struct fail *f
         return err != OK ? err : fail_set(fail, ERR_NOT_FOUND, "Snapshot %s does not exist", tag);
     if (err != OK)
         omit(r, "a directory of the snapshot", fail->message);
-    if (r->admin->node->access.authorizes && x->lacks_grants)
+    if (r->admin->node->access.authorizes && x->withholds_grants)
+        warn(x,
+             bytes_str("the permissions in the snapshot were not restored, because a table of the "
+                       "same name was dropped later: grant them again"),
+             true);
+    else if (r->admin->node->access.authorizes && x->lacks_grants)
         warn(x,
              bytes_str("the permissions on what was created are not all known: grant them again"),
              false);

@@ -89,6 +89,7 @@ void snapshot_manifest_members(struct codec *c, void *value)
     if (codec_has(c, "cluster_id", m->cluster_id != NULL))
         codec_text(c, "cluster_id", &m->cluster_id, NULL);
     codec_flag(c, "dropped_keyspace", &m->drops_keyspace);
+    codec_flag(c, SNAPSHOT_SUPERSEDED_KEY, &m->is_superseded);
     if (codec_has_noted(c, "grants", &m->has_grants))
         codec_array(c, "grants", grant_members, &m->grants, &m->grants_count);
 }

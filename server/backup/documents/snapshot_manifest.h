@@ -26,6 +26,9 @@ struct snapshot_manifest {
     const char *cluster_id; /* NULL in snapshots of earlier releases */
     /* True for the automatic snapshot of a DROP KEYSPACE. Earlier releases did not set it. */
     bool drops_keyspace;
+    /* A later table with one of its names has been dropped. That may have been a restored copy with
+     * more masks or fewer grants, and need not have left a snapshot. */
+    bool is_superseded;
     /* True if the schema and the grants are those of the moment of a DROP. The grants are those on
      * all for which snapshot_has_dropped() is true. */
     bool has_grants;
@@ -77,7 +80,8 @@ struct map snapshot_tables_by_name(const struct snapshot_tables *tables);
 /* These work on JSON, because they must include the members that only a later version knows. */
 
 /* The checksum covers all other members, and the content of the snapshot's file `schema`. */
-#define SNAPSHOT_CHECKSUM_KEY "crc32c"
+#define SNAPSHOT_CHECKSUM_KEY   "crc32c"
+#define SNAPSHOT_SUPERSEDED_KEY "superseded"
 void snapshot_json_set_checksum(json_t *manifest, struct bytes schema);
 /* Returns false if the checksum is wrong. Manifests of older programs have none. */
 bool snapshot_json_is_intact(json_t *manifest, struct bytes schema);

@@ -343,15 +343,32 @@ err_t snapshots_remove(const char *data_directory, const char *directory, struct
     return snapshot_links_sweep(data_directory, remove_place, fail);
 }
 
+/* Reads the schema that the checksum covers, so that a damaged manifest gets no good one. */
+static err_t prepare_edit(const char *directory, struct bytes *schema_out, struct fail *fail)
+{
+    struct buf read = buf_in(fail->arena);
+    bool has_schema =
+        whole_file_read(join(fail->arena, directory, "schema"), FILE_BYTES_MAX, &read) == OK;
+    *schema_out = has_schema ? buf_bytes(&read) : BYTES_NULL;
+    return check_manifest(directory, *schema_out, fail);
+}
+
+err_t snapshots_supersede(const char *directory, struct fail *fail)
+{
+    struct bytes schema;
+    TRY(prepare_edit(directory, &schema, fail));
+    json_t *json = load_manifest(directory, fail->arena);
+    json_object_set_new(json, SNAPSHOT_SUPERSEDED_KEY, json_true());
+    return write_manifest(directory, json, schema, true, fail);
+}
+
 err_t snapshots_remove_tables(const char *data_directory, const struct snapshot_manifest *part,
                               struct fail *fail)
 {
     struct arena *a = fail->arena;
     const char *directory = part->directory;
-    struct buf read = buf_in(a);
-    bool has_schema = whole_file_read(join(a, directory, "schema"), FILE_BYTES_MAX, &read) == OK;
-    struct bytes schema = has_schema ? buf_bytes(&read) : BYTES_NULL;
-    TRY(check_manifest(directory, schema, fail));
+    struct bytes schema;
+    TRY(prepare_edit(directory, &schema, fail));
     TRY(remove_places(data_directory, part, fail));
     json_t *json = load_manifest(directory, a);
     snapshot_json_remove_tables(json, &part->tables);

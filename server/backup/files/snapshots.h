@@ -45,6 +45,8 @@ err_t snapshots_sync_places(const char *data_directory, const struct snapshot_ma
 /* Removes a snapshot, begun or whole. */
 err_t snapshots_remove(const char *data_directory, const char *directory,
                        struct fail *fail) MUST_USE;
+/* Sets is_superseded in the manifest, durably. Returns ERR_CORRUPT if its checksum is wrong. */
+err_t snapshots_supersede(const char *directory, struct fail *fail) MUST_USE;
 /* Removes some tables of a whole snapshot. `part` is its listed manifest, reduced to the tables to
  * remove. */
 err_t snapshots_remove_tables(const char *data_directory, const struct snapshot_manifest *part,
