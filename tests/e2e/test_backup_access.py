@@ -317,3 +317,14 @@ def test_only_the_last_drop_of_a_name_is_trusted(shop, keeps_second):
     assert UNMASKED in shop.run(*restore, status=1)
     assert 'grant them again' in shop.run(*restore, UNMASKED, status=2)
     assert [shop.card(r, 'shop.cards') for r in ('app', 'cassandra')] == ['refused', '4111']
+
+
+def test_a_dropped_column_may_have_had_a_mask(shop):
+    shop.run('backup', shop.place)
+    shop.run('snapshot', '-t', 's', 'shop')
+    shop.cql(MASK + 'DEFAULT', 'ALTER TABLE shop.cards DROP card')
+    assert 'may have had a mask' in shop.run(*shop.into('shop.copy'), status=1)
+    tag_of(shop, 'DROP TABLE shop.cards')
+    assert 'may have had a mask' in shop.run('restoresnapshot', '-t', 's', status=1)
+    shop.run('restoresnapshot', '-t', 's', UNMASKED)
+    assert shop.card('app', 'shop.cards') == '4111'

@@ -7,6 +7,9 @@
 #include "server/backup/commands/restore_items.h"
 #include "storage/jobs/restore_map.h"
 
+#define MASKS_ADVICE \
+    "Create the table with its masks first, or accept that with --allow-unmasked-values"
+
 static bool was_dropped(const struct table *t, struct bytes column)
 {
     for (size_t i = 0; i < t->dropped_count; i++)
@@ -27,22 +30,6 @@ err_t restore_check_unmasked(struct admin_request *r, const struct table *t, str
                     BYTES_FMT(column), BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
 }
 
-static err_t check_later_masks(struct admin_request *r, const struct statements *s,
-                               const struct table *saved, struct fail *fail)
-{
-    if (!s->drops->is_copy_outdated || !r->admin->node->access.authorizes ||
-        !control_options(r->admin->control)->masks_enabled ||
-        admin_flag(r, "allow_unmasked_values") || permissions_original_of(s->is, saved) ||
-        restore_drops_find(s->drops, s->was, saved->keyspace, saved->name))
-        return OK;
-    return fail_set(fail, ERR_INVALID,
-                    "%.*s.%.*s may have got masks since the copy was made, and this node has no "
-                    "snapshot of the last DROP of that name that tells. Create the table with its "
-                    "masks first, or "
-                    "accept that with --allow-unmasked-values",
-                    BYTES_FMT(saved->keyspace), BYTES_FMT(saved->name));
-}
-
 /* Returns why the saved values of a column would not be in the table, or NULL. Values that are
  * older than a drop of their column stay hidden if it is added again. */
 static const char *loss_of(const struct table *t, const struct column *c)
@@ -51,6 +38,44 @@ static const char *loss_of(const struct table *t, const struct column *c)
     if (now == NULL)
         return was_dropped(t, c->name) ? "was dropped" : "does not exist";
     return now->dropped_us > c->dropped_us ? "was dropped and added again" : NULL;
+}
+
+/* Returns a saved column without a mask that the table of that name in the schema has dropped since,
+ * or NULL. Its last mask is recorded nowhere. */
+static const struct column *find_dropped(const struct schema *later, const struct table *saved)
+{
+    const struct table *t = schema_table(later, saved->keyspace, saved->name);
+    for (uint16_t i = 0; t && i < saved->columns_count; i++) {
+        const struct column *c = &saved->columns[i];
+        if (!permissions_mask_of_copy(later, saved, c) && was_dropped(t, c->name) && loss_of(t, c))
+            return c;
+    }
+    return NULL;
+}
+
+static err_t check_later_masks(struct admin_request *r, const struct statements *s,
+                               const struct table *saved, struct fail *fail)
+{
+    if (!s->drops->is_copy_outdated || !r->admin->node->access.authorizes ||
+        !control_options(r->admin->control)->masks_enabled ||
+        admin_flag(r, "allow_unmasked_values"))
+        return OK;
+    const struct restore_drop *drop =
+        restore_drops_find(s->drops, s->was, saved->keyspace, saved->name);
+    if (drop == NULL && !permissions_original_of(s->is, saved))
+        return fail_set(fail, ERR_INVALID,
+                        "%.*s.%.*s may have got masks since the copy was made, and this node has "
+                        "no snapshot of the last DROP of that name that tells. " MASKS_ADVICE,
+                        BYTES_FMT(saved->keyspace), BYTES_FMT(saved->name));
+    const struct column *c = find_dropped(s->is, saved);
+    if (c == NULL && drop)
+        c = find_dropped(drop->schema, saved);
+    if (c == NULL)
+        return OK;
+    return fail_set(fail, ERR_INVALID,
+                    "the column %.*s of %.*s.%.*s was dropped after the copy was made, and may "
+                    "have had a mask by then. " MASKS_ADVICE,
+                    BYTES_FMT(c->name), BYTES_FMT(saved->keyspace), BYTES_FMT(saved->name));
 }
 
 static err_t check_column(struct admin_request *r, const struct statements *s,
