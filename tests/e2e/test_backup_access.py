@@ -296,11 +296,9 @@ def test_each_node_looks_for_the_masks_of_its_own_tables(make_cluster):
     shop.cql(f'CREATE KEYSPACE shop {ONE}', 'CREATE TABLE shop.t (k int PRIMARY KEY)',
              'CREATE TABLE shop.cards (id int PRIMARY KEY, card text) '
              'WITH allow_auto_snapshot = false')
-    shop.cluster.agree()
     shop.run('snapshot', '-t', 's', '-kt', 'shop.t')
     nodetool(shop.cluster.nodes[1], 'snapshot', '-t', 's', 'shop')
     shop.cql(MASK + 'DEFAULT', 'DROP TABLE shop.cards')
-    shop.cluster.agree()
     assert UNMASKED in shop.run('restoresnapshot', '-t', 's', status=1)
 
 

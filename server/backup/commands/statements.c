@@ -124,8 +124,8 @@ static void add_function(struct statements *s, const struct user_function *f, st
     describe_function(&copy, &text);
     bool exists = s->is && schema_function_signed(s->is, keyspace, f->signature);
     add_create(s, &text, NULL, exists ? BYTES_NULL : resource_functions(s->arena, keyspace));
-    creates(s, resource_function(s->arena, f->keyspace, f->signature), keyspace, BYTES_NULL,
-            exists);
+    statements_creates(s, resource_function(s->arena, f->keyspace, f->signature),
+                       statements_function(s, f, keyspace), exists);
 }
 
 /* Adds the types of a schema that the arguments of one of its functions use. */

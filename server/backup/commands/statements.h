@@ -74,6 +74,9 @@ void statements_append(struct statements *s, struct restore_statement statement)
  * under another name. */
 struct bytes statements_resource(const struct statements *s, struct bytes resource,
                                  struct bytes keyspace, struct bytes table);
+/* Does the same for a function, which may be only in the schema of a DROP. */
+struct bytes statements_function(const struct statements *s, const struct user_function *f,
+                                 struct bytes keyspace);
 /* Notes the resource in s->created unless it exists. True if it is in there. */
 bool statements_creates(struct statements *s, struct bytes resource, struct bytes text,
                         bool exists);

@@ -13,6 +13,16 @@ static void put_qualified(struct buf *out, const char *what, struct bytes keyspa
     identifier_print(keyspace, out);
 }
 
+struct bytes statements_function(const struct statements *s, const struct user_function *f,
+                                 struct bytes keyspace)
+{
+    struct buf out = buf_in(s->arena);
+    put_qualified(&out, "FUNCTION ", keyspace);
+    buf_u8(&out, '.');
+    describe_function_name(f, &out);
+    return buf_bytes(&out);
+}
+
 struct bytes statements_resource(const struct statements *s, struct bytes resource,
                                  struct bytes keyspace, struct bytes table)
 {
@@ -28,9 +38,7 @@ struct bytes statements_resource(const struct statements *s, struct bytes resour
         put_qualified(&out, "TABLE ", keyspace);
         put_qualified(&out, ".", table);
     } else if (f) {
-        put_qualified(&out, "FUNCTION ", keyspace);
-        buf_u8(&out, '.');
-        describe_function_name(f, &out);
+        return statements_function(s, f, keyspace);
     } else if (signature.p) {
         return BYTES_NULL;
     } else if (!bytes_is_null(keyspace)) {
