@@ -280,6 +280,17 @@ def test_only_a_drop_keyspace_stands_for_the_keyspace(shop):
     assert shop.cql('SELECT k FROM shop.shop', role='op').one() == (1,)
 
 
+def test_a_dropped_keyspace_comes_back_whole(shop):
+    shop.cql('CREATE TABLE shop.empty (k int PRIMARY KEY)', 'GRANT SELECT ON shop.empty TO app',
+             'CREATE TYPE shop.unused (n int)',
+             'CREATE TABLE shop.unsaved (k int PRIMARY KEY) WITH allow_auto_snapshot = false')
+    said = shop.run('restoresnapshot', '-t', tag_of(shop, 'DROP KEYSPACE shop'), status=2)
+    assert 'no rows of shop.unsaved' in said
+    assert shop.cql('SELECT k FROM shop.empty', role='app').all() == []
+    assert shop.card('app', 'shop.cards') == '4111'
+    shop.cql('DROP TYPE shop.unused')
+
+
 def test_snapshots_of_an_earlier_release_are_of_this_cluster(shop):
     shop.run('snapshot', '-t', 's', 'shop')
     shop.cql(MASK + 'DEFAULT')

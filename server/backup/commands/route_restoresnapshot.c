@@ -190,6 +190,13 @@ static bool may_be_outdated(struct admin_request *r, const struct snapshot_manif
     return !restore_drops_is_last(&x->drops, m, t);
 }
 
+/* True if this node creates all that a dropped keyspace had, and not only single tables. */
+static bool creates_keyspace(struct admin_request *r, const struct snapshot_manifest *m)
+{
+    const char *const *tables;
+    return m->drops_keyspace && !is_step(r) && admin_list(r, "tables", &tables) == 0;
+}
+
 /* Checks a wanted table of the manifest, and notes the statements that create it if it is missing.
  * The snapshot's schema is read into *was unless it has been. */
 static err_t plan_table(struct admin_request *r, const struct snapshot_manifest *m,
@@ -219,8 +226,10 @@ static err_t plan_table(struct admin_request *r, const struct snapshot_manifest 
         !restore_drops_find(&x->drops, *was, t->keyspace, has_keyspace ? t->name : BYTES_NULL);
     x->withholds_grants |=
         m->grants_count && !restore_drops_find(&x->drops, *was, t->keyspace, t->name);
-    statements_add_table(&x->statements, t, t->keyspace, t->name);
-    statements_add_views(&x->statements, t, t->keyspace);
+    if (!creates_keyspace(r, m)) {
+        statements_add_table(&x->statements, t, t->keyspace, t->name);
+        statements_add_views(&x->statements, t, t->keyspace);
+    }
     note(x, "made", bytes_str(name));
     return OK;
 }
@@ -242,6 +251,35 @@ static err_t note_kept(struct admin_request *r, const struct snapshot_manifest *
             !permissions_original_of(x->statements.is, t))
             json_object_set_new(kept, backup_table_of(t, &r->arena).name,
                                 json_string(identity_of(r, t->id, t->incarnation)));
+    return OK;
+}
+
+/* Plans the wanted tables of a dropped keyspace of which this node had no rows, and whatever else
+ * the keyspace had. */
+static err_t plan_keyspace(struct admin_request *r, const struct snapshot_manifest *m,
+                           struct schema *was, const struct keyspace *ks, struct fail *fail)
+{
+    struct restoring *x = r->state;
+    const struct table *t;
+    bool is_wanted = false;
+    for (size_t i = 0; (t = schema_next_table(was, ks, &i));) {
+        struct snapshot_table entry = snapshot_table_new(r, t);
+        if (!table_traits(t)->is_in_backups || !snapshot_is_asked(r, entry.name))
+            continue;
+        is_wanted = true;
+        if (!has(x->answer, "found", entry.name))
+            TRY(plan_table(r, m, &entry, &was, fail));
+        /* A node that has skipped entries records no grants, and ignores that option. */
+        if (!t->options.allow_auto_snapshot && m->has_grants)
+            warn(x,
+                 arena_printf(&r->arena,
+                              "the snapshot has no rows of %s, which had allow_auto_snapshot = "
+                              "false",
+                              entry.name),
+                 true);
+    }
+    if (is_wanted && creates_keyspace(r, m))
+        statements_add_keyspace(&x->statements, ks, ks->name);
     return OK;
 }
 
@@ -302,6 +340,11 @@ static err_t plan_manifest(struct admin_request *r, const struct snapshot_manife
     err_t err = m->is_kept && !is_step(r) ? note_kept(r, m, &was, fail) : OK;
     for (size_t i = 0; err == OK && i < wanted.count; i++)
         err = plan_table(r, m, &wanted.items[i], &was, fail);
+    const struct keyspace *ks;
+    bool has_more = m->drops_keyspace && !is_step(r);
+    for (size_t i = 0; err == OK && has_more && (ks = schema_next_keyspace(was, &i));)
+        if (snapshot_is_of_dropped_keyspace(m, ks->name))
+            err = plan_keyspace(r, m, was, ks, fail);
     if (err == OK && was)
         statements_add_access(&x->statements, NULL, v->access, false);
     if (was)
