@@ -86,7 +86,7 @@ struct admin_request *relay_take_reply(struct message_bytes *m)
     struct relay *x = t->request->relay;
     json_t *answer = parse(&m->reply);
     const char *error = m->head.err == ERR_TIMED_OUT ? "it has not answered in time"
-                        : m->head.err == ERR_INVALID ? "its release does not have this command"
+                        : m->head.err == ERR_INVALID ? RELAY_UNKNOWN_COMMAND
                         : m->head.err != OK          ? err_text(m->head.err)
                         : !json_is_object(answer)    ? "its answer is malformed"
                                                      : text_at(answer, "error");

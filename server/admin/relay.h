@@ -18,6 +18,8 @@
 #include "server/admin/admin.h"
 
 #define RELAY_ARGUMENT "run_on"
+/* The reason that relay_failures() gives for a node of an earlier release. */
+#define RELAY_UNKNOWN_COMMAND "its release does not have this command"
 
 /* The merge function for answers that consist of counts. */
 void relay_add_counts(json_t *sum, json_t *answer);

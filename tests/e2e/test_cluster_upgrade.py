@@ -280,7 +280,7 @@ def test_runs_that_held_formats_have_left_are_repaired_and_saved(make_cluster, e
     table.check(cluster.wire(new))
     assert 'no errors found' in nodetool(new, 'verify', '-f')
     cluster.wire(new).query('DROP KEYSPACE ks')
-    nodetool(new, 'restoresnapshot', '-t', 'saved')
+    nodetool(new, 'restoresnapshot', '-t', 'saved', '--local')
     table.check(cluster.wire(new))
 
 

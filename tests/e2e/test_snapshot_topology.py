@@ -164,7 +164,7 @@ def test_a_node_that_is_down_stops_the_restore_before_it_begins(make_cluster):
     assert 'nothing was restored' in nodetool(first, *words, status=1)
     assert not ring.cluster.wire(first).query(
         "SELECT id FROM system_schema.tables WHERE keyspace_name = 'ks'").rows
-    nodetool(first, *words, '-cl', 'QUORUM')
+    assert f'{third}: it is down' in nodetool(first, *words, '-cl', 'QUORUM')
     assert len(ring.cluster.wire(first).query('SELECT k FROM ks.t', cl='QUORUM').rows) == len(KEYS)
 
 

@@ -384,6 +384,9 @@ int command_restoresnapshot(struct nodetool *n)
     nodetool_put_warnings(n, a);
     if (json_int(a, "shortfalls"))
         nodetool_error(n, "the restore is incomplete: see the warnings");
+    if (json_object_get(a, "snapshots") == NULL && !nodetool_has(n, "--local"))
+        nodetool_error(n, "this node's release restores only its own snapshot: run the command on "
+                          "each other node, with --local");
     json_decref(a);
     return n->status;
 }

@@ -645,6 +645,8 @@ static bool refuse_failures(struct admin_request *r, const char *outcome)
 {
     const struct restoring *x = r->state;
     const char *failures = relay_failures(r, true), *advice = "";
+    if (failures && strstr(failures, RELAY_UNKNOWN_COMMAND))
+        advice = ". Until all nodes are upgraded, run the command on each node with --local";
     if (failures == NULL && x->cl == CL_ALL) {
         failures = relay_failures(r, false);
         advice = ". To go on without these nodes, give a lower consistency level with -cl";
@@ -719,6 +721,13 @@ static void nodes_restored(struct admin_request *r)
     struct restoring *x = r->state;
     if (refuse_failures(r, "the restore is incomplete"))
         return;
+    const char *skipped = relay_failures(r, false);
+    if (skipped)
+        warn(x,
+             arena_printf(&r->arena,
+                          "some nodes were skipped (%s). Run the command again when they are back",
+                          skipped),
+             false);
     json_object_del(x->answer, "snapshots");
     restorepart_merge(x->answer, (json_t *)relay_sum(r));
     if (number_at(x->answer, "snapshots") < x->checked_count)
