@@ -293,7 +293,8 @@ def test_writes_that_bypass_the_log(single, tmp_path):  # noqa: F811
 
     _, node, session = single()
     insert(session, 'ks.t', 2)
-    nodetool(node, 'restorebackup', place)
+    nodetool(node, 'restorebackup', place, 'ks', 'bulk')
+    nodetool(node, 'restorebackup', '--time', 'latest', place, 'quick')
     assert [keys(session, f'{ks}.t') for ks in ('ks', 'quick', 'bulk')] == [[1, 2], [1], [1]]
     assert 'may be missing' in nodetool(node, 'restorebackup', '--time', switched, '-t', 'first',
                                         '--into', 'early', place, 'bulk', status=2)

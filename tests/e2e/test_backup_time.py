@@ -480,3 +480,13 @@ def test_a_bank(make_cluster, tmp_path, moments):
         assert 'arning' not in nodetool(other.nodes[0], 'restorebackup', '--time', text_of(at),
                                         '--replication', '2', '--into', f'bank{i}', place, 'bank')
         bank.audit(session, f'bank{i}', at)
+
+
+def test_writes_without_a_log_are_reported_as_missing(single, tmp_path):
+    cluster, node, session = single()
+    place = str(tmp_path)
+    cluster.keyspace(session, 'quick', 'AND durable_writes = false')
+    session.execute('CREATE TABLE quick.t (k int PRIMARY KEY)')
+    turn_on(node, place)
+    assert 'quick has durable_writes' in nodetool(node, 'disablecontinuousbackup', status=2)
+    assert '--time latest' in nodetool(node, 'restorebackup', place, status=2)

@@ -373,9 +373,15 @@ int command_listbackups(struct nodetool *n)
 int command_disablecontinuousbackup(struct nodetool *n)
 {
     json_t *args = json_pack("{s:b}", "force", nodetool_has(n, "--force"));
-    if (nodetool_post(n, "disablecontinuousbackup", args) == EXIT_FINE)
-        buf_put_str(n->out, "The continuous backup is off: nodetool listbackups shows up to when "
-                            "it can be restored\n");
+    json_t *a = nodetool_ask(n, NODETOOL_POST, "disablecontinuousbackup", args);
+    if (a == NULL)
+        return n->status;
+    buf_put_str(n->out, "The continuous backup is off: nodetool listbackups shows up to when it "
+                        "can be restored\n");
+    nodetool_put_warnings(n, a);
+    if (json_array_size(json_object_get(a, "warnings")))
+        nodetool_error(n, "some writes are not saved: run nodetool backup to save them");
+    json_decref(a);
     return n->status;
 }
 

@@ -67,11 +67,11 @@ void restore_replay_prefer_newer(struct manifest *m, const struct manifest *newe
 
 static void check_keyspace(const struct survey *v, struct job *j, const struct keyspace *ks)
 {
-    const char *time = admin_text(j->request, "time");
     if (!ks->durable_writes) {
-        job_warn(j, "%.*s has durable_writes = false, so its rows are those of the last backup",
-                 BYTES_FMT(ks->name));
-        j->shortfalls += time && strcmp(time, "latest") != 0;
+        const char *time = admin_text(j->request, "time");
+        job_warn(j, "%.*s has durable_writes = false, so its rows are those of the last backup%s",
+                 BYTES_FMT(ks->name), time ? "" : ". To accept that, give --time latest");
+        j->shortfalls += time == NULL || strcmp(time, "latest") != 0;
     }
     for (size_t i = 0; i < v->gaps_count; i++) {
         const struct archive_gap *gap = &v->gaps[i];

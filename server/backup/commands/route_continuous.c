@@ -6,6 +6,7 @@
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/continuous.h"
 #include "server/backup/documents/restorable.h"
+#include "server/backup/rows/backup.h"
 
 enum {
     DAY_S = 86400,
@@ -188,6 +189,21 @@ void continuous_turn_on(struct job *j, struct catalog *scratch, job_function *th
 
 /* --- Turning it off --------------------------------------------------------------------------- */
 
+/* Returns a warning for each keyspace whose newest writes the wait has not saved. */
+static json_t *list_unlogged(struct admin_request *r)
+{
+    const struct schema *s = control_view(r->admin->control)->schema;
+    const struct keyspace *ks;
+    json_t *warnings = json_array();
+    for (size_t i = 0; (ks = schema_next_keyspace(s, &i));)
+        if (backup_bypasses_log(s, ks))
+            json_array_append_new(warnings,
+                                  json_sprintf("%.*s has durable_writes = false, so its writes "
+                                               "since the last backup are not saved",
+                                               BYTES_FMT(ks->name)));
+    return warnings;
+}
+
 static void await_end(struct admin_request *r)
 {
     struct bytes why;
@@ -197,7 +213,7 @@ static void await_end(struct admin_request *r)
     else if (err != OK)
         admin_refuse_err(r, err, why);
     else
-        admin_answer(r, json_object());
+        admin_answer(r, r->kept ? json_pack("{s:O}", "warnings", r->kept) : json_object());
 }
 
 static void propose_end(struct admin_request *r)
@@ -267,7 +283,8 @@ static void logs_sent(struct admin_request *r)
     await_restorable(r);
 }
 
-/* POST {"force": do not wait for the newest writes} → {}. The backups and the archive stay. */
+/* POST {"force": do not wait for the newest writes} → {"warnings": [texts], each about writes
+ * that are not saved}. The backups and the archive stay. */
 void route_disablecontinuousbackup(struct admin_request *r)
 {
     if (!is_member(r))
@@ -275,5 +292,6 @@ void route_disablecontinuousbackup(struct admin_request *r)
     if (admin_flag(r, "force") || continuous_setting(r->admin, &r->arena) == NULL)
         return propose_end(r);
     tail_new(r);
+    r->kept = list_unlogged(r);
     relay_ask(r, "sendlog", RELAY_TO_ALL, json_object(), logs_sent);
 }
