@@ -9,6 +9,7 @@ from cassandra.auth import PlainTextAuthProvider
 
 import clusters
 from test_backup import nodetool
+from test_backup_time import OFTEN, moment, turn_on
 from test_backup_trust import FEATURES
 
 ONE = "WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}"
@@ -337,3 +338,20 @@ def test_a_dropped_column_may_have_had_a_mask(shop):
     assert 'may have had a mask' in shop.run('restoresnapshot', '-t', 's', status=1)
     shop.run('restoresnapshot', '-t', 's', UNMASKED)
     assert shop.card('app', 'shop.cards') == '4111'
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize('shop', [[OFTEN]], indirect=True)
+def test_the_moment_before_a_drop_needs_no_snapshot(shop):
+    turn_on(shop.node, shop.place)
+    earlier = moment()
+    shop.cql('ALTER TABLE shop.cards WITH allow_auto_snapshot = false', MASK + 'DEFAULT',
+             'REVOKE SELECT ON shop.cards FROM app', 'GRANT SELECT ON shop.cards TO op')
+    shop.run('backupstatus')  # the node has noted these states by then
+    moment()
+    shop.cql('DROP TABLE shop.cards')
+    said = shop.run('restorebackup', shop.place, 'shop.cards')
+    assert [shop.card(r, 'shop.cards') for r in ('app', 'op')] == ['refused', '****']
+    shop.run(*re.search(r'run: nodetool (.*)', said)[1].split())
+    assert shop.card('app', 'shop.cards_before') == 'refused'
+    assert UNMASKED in shop.run(*shop.into('shop.early'), '--time', earlier, status=1)

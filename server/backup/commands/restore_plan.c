@@ -250,6 +250,18 @@ static bool is_of_this_cluster(const struct restore_plan *p, struct job *j)
     return cluster_id && strcmp(cluster_id, job_cluster_id(j)) == 0;
 }
 
+/* True if the last DROP of that name directly follows the state that is restored. Nothing can have
+ * been revoked or masked in between. */
+static bool is_dropped_next(const struct survey *v, const char *table, int64_t at_ms)
+{
+    for (size_t i = v->changes_count; i-- > 0;) {
+        const struct table_change *c = &v->changes[i];
+        if (c->kind != TABLE_TRUNCATED && strcmp(c->table, table) == 0)
+            return c->ms == at_ms && c->epoch == v->state_epoch + 1;
+    }
+    return false;
+}
+
 /* True if each wanted table that is gone was dropped at the moment that is restored. */
 static bool ends_at_drop(const struct restore_plan *p, const struct survey *v, int64_t at_ms)
 {
@@ -258,9 +270,7 @@ static bool ends_at_drop(const struct restore_plan *p, const struct survey *v, i
         if (permissions_original_of(p->statements.is, p->targets[i].was))
             continue;
         gone_count++;
-        for (const struct table_change *c = v->changes; c && c < v->changes + v->changes_count; c++)
-            dropped_count += c->kind != TABLE_TRUNCATED && c->ms == at_ms &&
-                             strcmp(c->table, p->tables[i].table.name) == 0;
+        dropped_count += is_dropped_next(v, p->tables[i].table.name, at_ms);
     }
     return gone_count && gone_count == dropped_count;
 }

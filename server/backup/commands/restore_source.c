@@ -246,10 +246,13 @@ static void survey_moment(struct job *j)
     struct restore_source *s = j->prelude;
     if (job_end_if_failed(j))
         return;
+    /* Only its own cluster asks whether the moment is that of a DROP (restore_plan.c). */
+    bool is_own = s->scope.cluster.id && strcmp(s->scope.cluster.id, job_cluster_id(j)) == 0;
     s->survey.asked =
         (struct survey_question){.cluster_id = s->scope.cluster.id,
                                  .span = {s->manifest.head.created_ms, s->choice.at_ms + SETTLE_MS},
-                                 .at_ms = s->choice.at_ms};
+                                 .at_ms = s->choice.at_ms,
+                                 .changes_since_ms = is_own ? s->choice.at_ms - 1 : 0};
     job_survey(j, &s->survey, moment_surveyed);
 }
 

@@ -72,6 +72,7 @@ struct table_change {
     const char *table;
     int64_t ms;
     enum table_change_kind { TABLE_TRUNCATED, TABLE_DROPPED, TABLE_KEYSPACE_DROPPED } kind;
+    uint64_t epoch; /* of the first state without the table */
 };
 
 /* It begins zeroed, and its arena holds the results. */
@@ -97,6 +98,7 @@ struct survey {
     struct names chunks;
     int64_t chunks_since_ms; /* they have the log of each node that covers the base from then on */
     struct cluster_state state;
+    uint64_t state_epoch;
 };
 
 #endif

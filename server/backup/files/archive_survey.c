@@ -260,26 +260,27 @@ static err_t walk_states(struct surveying *s)
 
 /* --- Tables that were dropped or truncated ---------------------------------------------------- */
 
-static void add_change(struct surveying *s, const struct table *t, int64_t ms,
-                       enum table_change_kind kind)
+static void add_change(struct surveying *s, const struct table *t,
+                       const struct archive_entry *stamp, enum table_change_kind kind)
 {
     struct survey *v = s->survey;
     if (!table_traits(t)->is_in_backups)
         return;
-    struct table_change change = {backup_table_of(t, &v->arena).name, ms, kind};
+    struct table_change change = {backup_table_of(t, &v->arena).name, STAMP_MS(stamp), kind,
+                                  STAMP_EPOCH(stamp)};
     buf_put(&s->changes, &change, sizeof change);
     v->changes = (void *)s->changes.p;
     v->changes_count++;
 }
 
 static void note_changes(struct surveying *s, const struct schema *before,
-                         const struct schema *after, int64_t ms)
+                         const struct schema *after, const struct archive_entry *stamp)
 {
     const struct table *was, *is;
     for (struct schema_changes c = schema_changes(before, after);
          schema_next_change(&c, &was, &is);)
         if (was && table_is_lost(was, is))
-            add_change(s, was, ms,
+            add_change(s, was, stamp,
                        schema_table_by_id(after, &was->id)     ? TABLE_TRUNCATED
                        : schema_keyspace(after, was->keyspace) ? TABLE_DROPPED
                                                                : TABLE_KEYSPACE_DROPPED);
@@ -293,14 +294,15 @@ static err_t compare_state(struct surveying *s, const struct archive_entry *stam
     arena_free(&s->state_arena);
     TRY(read_schema(s, stamp, &next));
     if (*last) {
-        note_changes(s, *last, next, STAMP_MS(stamp));
+        note_changes(s, *last, next, stamp);
         schema_unref(*last);
     }
     *last = next;
     return OK;
 }
 
-/* No restore in the span needs a state from before it, so these may be damaged or pruned. */
+/* No restore in the span needs a state from before it, so these may be damaged or pruned. A
+ * restore of a given moment reads the one state that it needs elsewhere. */
 static err_t find_changes(struct surveying *s)
 {
     const struct archive_entry *stamps = s->stamps.at;
@@ -311,7 +313,7 @@ static err_t find_changes(struct surveying *s)
          err == OK && i < s->stamps.count; i++) {
         if (last == NULL || STAMP_EPOCH(&stamps[i]) != STAMP_EPOCH(&stamps[i - 1]))
             err = compare_state(s, &stamps[i], &last);
-        if (i < needed && backup_is_damage(err))
+        if ((i < needed || s->survey->asked.at_ms) && backup_is_damage(err))
             err = OK;
     }
     if (last)
@@ -341,7 +343,10 @@ static err_t run_survey(struct surveying *s)
     TRY(walk_states(s));
     if (q->changes_since_ms)
         TRY(find_changes(s));
-    return q->at_ms ? read_state(s, &s->stamps.at[stamp], &v->arena, &v->state) : OK;
+    if (q->at_ms == 0)
+        return OK;
+    v->state_epoch = STAMP_EPOCH(&s->stamps.at[stamp]);
+    return read_state(s, &s->stamps.at[stamp], &v->arena, &v->state);
 }
 
 err_t archive_survey(struct repository *r)
