@@ -53,7 +53,7 @@ struct admin_snapshots {
     err_t (*remove)(void *ctx, const char *directory, struct fail *fail);
     bool (*has_trash)(void *ctx, struct arena *a);
     err_t (*empty_trash)(void *ctx, struct fail *fail);
-    err_t (*supersede)(const char *directory, struct fail *fail);
+    err_t (*supersede)(void *ctx, const char *directory, struct fail *fail);
     err_t (*remove_tables)(void *ctx, const struct snapshot_manifest *part, struct fail *fail);
     struct snapshot_list (*list)(void *ctx, struct arena *a);
     err_t (*check_listed)(void *ctx, const char *tag, struct fail *fail);

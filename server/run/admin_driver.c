@@ -188,6 +188,12 @@ static err_t snapshot_remove(void *ctx, const char *path, struct fail *fail)
     return snapshots_remove(directory(ctx), path, fail);
 }
 
+static err_t snapshot_supersede(void *ctx, const char *path, struct fail *fail)
+{
+    (void)ctx;
+    return snapshots_supersede(path, fail);
+}
+
 static err_t snapshot_remove_tables(void *ctx, const struct snapshot_manifest *part,
                                     struct fail *fail)
 {
@@ -220,7 +226,7 @@ static const struct admin_snapshots admin_snapshots = {
     .sync_dumps = snapshots_sync_dumps,
     .sync_places = snapshot_sync_places,
     .remove = snapshot_remove,
-    .supersede = snapshots_supersede,
+    .supersede = snapshot_supersede,
     .remove_tables = snapshot_remove_tables,
     .has_trash = snapshot_has_trash,
     .empty_trash = snapshot_empty_trash,

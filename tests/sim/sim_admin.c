@@ -128,6 +128,12 @@ static err_t files_remove(void *ctx, const char *path, struct fail *fail)
     return snapshots_remove(directory_of(ctx), path, fail);
 }
 
+static err_t files_supersede(void *ctx, const char *path, struct fail *fail)
+{
+    TRY(check_alive(ctx, fail));
+    return snapshots_supersede(path, fail);
+}
+
 static bool files_have_trash(void *ctx, struct arena *a)
 {
     return snapshots_have_trash(directory_of(ctx), a);
@@ -154,6 +160,7 @@ static const struct admin_snapshots snapshot_files = {
     .sync_dumps = snapshots_sync_dumps,
     .sync_places = files_sync_places,
     .remove = files_remove,
+    .supersede = files_supersede,
     .has_trash = files_have_trash,
     .empty_trash = files_empty_trash,
     .list = files_list,

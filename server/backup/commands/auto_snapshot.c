@@ -309,7 +309,7 @@ static err_t supersede(struct admin_request *r, const struct metadata_loss *loss
         struct fail own = {.arena = &r->arena};
         if (m->is_superseded || !drops_again(loss, m))
             continue;
-        err_t err = files(r)->supersede(m->directory, &own);
+        err_t err = files(r)->supersede(ctx_of(r), m->directory, &own);
         if (err != OK && err != ERR_CORRUPT)
             return fail_set(fail, err, "%.*s", BYTES_FMT(own.message));
         m->is_superseded = true;
