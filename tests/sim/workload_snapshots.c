@@ -20,6 +20,7 @@ struct model {
     uint32_t current, node;
     bool is_taking;
     bool restores_next; /* when the operation of the verification has ended */
+    bool is_local;      /* each node restores its own snapshot */
     struct sim_command command;
 };
 
@@ -55,9 +56,10 @@ static void post(struct sim *s, struct sim_command command, bool has_all_tables)
     m->command = command;
     m->command.node = &s->nodes[m->node];
     sim_trace(s, "operator: node %u: %s s%u", m->node, command.name, m->current);
-    sim_admin_post(&m->command, json_pack("{s:o,s:[s]}", "tag", json_sprintf("s%u", m->current),
-                                          has_all_tables ? "keyspaces" : "tables",
-                                          has_all_tables ? "ks" : "ks.snapped"));
+    sim_admin_post(&m->command,
+                   json_pack("{s:o,s:[s],s:b}", "tag", json_sprintf("s%u", m->current),
+                             has_all_tables ? "keyspaces" : "tables",
+                             has_all_tables ? "ks" : "ks.snapped", "local", m->is_local));
 }
 
 /* --- Taking ----------------------------------------------------------------------------------- */
@@ -143,13 +145,25 @@ static void check_quiet(struct sim *s)
 
 /* --- Restoring -------------------------------------------------------------------------------- */
 
+static void restore(struct sim *s, void *ctx, uint64_t n);
+
+/* Wrong clocks can make the snapshots seem unrelated. The operator then follows the advice. */
 static void restored(struct sim_command *c, uint32_t status, const char *answer)
 {
     struct sim *s = c->node->sim;
     sim_trace(s, "operator: %u %s", status, answer);
+    struct model *m = model(s);
+    if (!m->is_local && status == 409 && strstr(answer, "an hour apart")) {
+        m->is_local = true;
+        sim_in(s, 0, restore, NULL, 0);
+        return;
+    }
     if (status != 200 || !strstr(answer, "\"shortfalls\":0"))
         sim_fail(s, "node %u cannot restore its snapshot: %s", c->node->index, answer);
-    s->verification_waits = false;
+    m->is_local = m->is_local && ++m->node < s->options.nodes_count;
+    s->verification_waits = m->is_local;
+    if (m->is_local)
+        sim_in(s, 0, restore, NULL, 0);
 }
 
 static void restore(struct sim *s, void *ctx, uint64_t n)
