@@ -157,7 +157,7 @@ def test_what_is_dropped_is_kept(make_node):
                                 (directory_of(node, dropped) / 'schema.cql').read_text(), re.S):
         c.query(statement)
     nodetool(node, 'compact')
-    nodetool(node, 'restoresnapshot', '-t', dropped)
+    assert 'no rows of ks.u' in nodetool(node, 'restoresnapshot', '-t', dropped, status=2)
     assert content(c) == before
 
     # Cleared, its room is free again.

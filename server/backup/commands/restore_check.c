@@ -40,8 +40,8 @@ static const char *loss_of(const struct table *t, const struct column *c)
     return now->dropped_us > c->dropped_us ? "was dropped and added again" : NULL;
 }
 
-/* Returns a saved column without a mask that the table of that name in the schema has dropped since,
- * or NULL. Its last mask is recorded nowhere. */
+/* Returns a saved column without a mask that the table of that name in the schema has dropped
+ * since, or NULL. Its last mask is recorded nowhere. */
 static const struct column *find_dropped(const struct schema *later, const struct table *saved)
 {
     const struct table *t = schema_table(later, saved->keyspace, saved->name);
