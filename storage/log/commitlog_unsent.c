@@ -221,6 +221,9 @@ static err_t read_segment(struct commitlog_reading *r, uint64_t end, struct fail
 err_t commitlog_read(struct commitlog_reading *r, struct fail *fail)
 {
     uint64_t end = r->end.offset;
+    /* A restart leaves out a mark that no record follows. Any mutation is longer than a mark. */
+    if (r->at.segment == r->end.segment && r->at.offset == end + LOG_MARK_BYTES)
+        r->at.offset = end;
     if (r->at.segment > r->end.segment ||
         (r->at.segment == r->end.segment && r->at.offset > r->end.offset))
         return fail_set(fail, ERR_NOT_FOUND, "the commit log has gone back to an earlier state");
