@@ -1,11 +1,15 @@
 """Backups, restores, snapshots and imports respect permissions and masks, and are logged."""
 
+import json
+import re
+
 import pytest
 from cassandra import Unauthorized
 from cassandra.auth import PlainTextAuthProvider
 
 import clusters
 from test_backup import nodetool
+from test_backup_time import OFTEN, moment, turn_on
 from test_backup_trust import FEATURES
 
 ONE = "WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}"
@@ -87,6 +91,7 @@ def shop(make_shop, request):
 EVERYTHING = 'SELECT ON ALL KEYSPACES', 'UNMASK ON ALL KEYSPACES'
 CARDS = 'SELECT ON shop.cards', 'UNMASK ON shop.cards'
 SCRATCH = 'MODIFY ON KEYSPACE scratch', 'CREATE ON KEYSPACE scratch'
+UNMASKED = '--allow-unmasked-values'
 MASK = 'ALTER TABLE shop.cards ALTER card MASKED WITH '
 
 
@@ -151,12 +156,11 @@ def test_without_the_snapshot_of_the_drop_the_user_decides(shop):
     shop.run('backup', shop.place)
     shop.run('snapshot', '-t', 's', 'shop')
     shop.cql('ALTER TABLE shop.cards WITH allow_auto_snapshot = false', 'DROP TABLE shop.cards')
-    unmasked = '--allow-unmasked-values'
-    assert unmasked in shop.run('restorebackup', shop.place, status=1)
-    assert unmasked in shop.run('restoresnapshot', '-t', 's', status=1)
-    assert '--grants none' in shop.run('restorebackup', shop.place, unmasked, status=1)
+    assert UNMASKED in shop.run('restorebackup', shop.place, status=1)
+    assert UNMASKED in shop.run('restoresnapshot', '-t', 's', status=1)
+    assert '--grants none' in shop.run('restorebackup', shop.place, UNMASKED, status=1)
     for choice, card in ('none', 'refused'), ('backup', '4111'):
-        shop.run(*shop.into(f'shop.{choice}_'), unmasked, '--grants', choice)
+        shop.run(*shop.into(f'shop.{choice}_'), UNMASKED, '--grants', choice)
         assert shop.card('app', f'shop.{choice}_') == card
 
 
@@ -255,3 +259,99 @@ def test_the_superuser_is_restored_or_named(shop, make_shop):
     assert 'cassandra differs from the backup in: password' in said
     assert 'app differs from the backup in: password, LOGIN' in said
     used.run('-u', 'cassandra', '-pw', 'chosen', 'flush')
+
+
+def tag_of(shop, statement):
+    """Returns the tag of the statement's automatic snapshot."""
+    def tags():
+        return set(re.findall(r'dropped-\S+', shop.run('listsnapshots')))
+    before = tags()
+    shop.cql(statement)
+    return clusters.eventually(lambda: tags() - before).pop()
+
+
+def test_only_a_drop_keyspace_stands_for_the_keyspace(shop):
+    shop.cql('CREATE TABLE shop.shop (k int PRIMARY KEY)', 'INSERT INTO shop.shop (k) VALUES (1)')
+    tag = tag_of(shop, 'DROP TABLE shop.shop')
+    tag_of(shop, 'DROP TABLE shop.cards')
+    assert 'cards' not in shop.run('restoresnapshot', '-t', tag)
+
+    shop.cql('GRANT SELECT ON KEYSPACE shop TO op')
+    shop.run('restoresnapshot', '-t', tag_of(shop, 'DROP KEYSPACE shop'))
+    assert shop.cql('SELECT k FROM shop.shop', role='op').one() == (1,)
+
+
+def test_a_dropped_keyspace_comes_back_whole(shop):
+    shop.cql('CREATE TABLE shop.empty (k int PRIMARY KEY)', 'GRANT SELECT ON shop.empty TO app',
+             'CREATE TYPE shop.unused (n int)',
+             'CREATE TABLE shop.unsaved (k int PRIMARY KEY) WITH allow_auto_snapshot = false')
+    said = shop.run('restoresnapshot', '-t', tag_of(shop, 'DROP KEYSPACE shop'), status=2)
+    assert 'no rows of shop.unsaved' in said
+    assert shop.cql('SELECT k FROM shop.empty', role='app').all() == []
+    assert shop.card('app', 'shop.cards') == '4111'
+    shop.cql('DROP TYPE shop.unused')
+
+
+def test_snapshots_of_an_earlier_release_are_of_this_cluster(shop):
+    shop.run('snapshot', '-t', 's', 'shop')
+    shop.cql(MASK + 'DEFAULT')
+    tag = tag_of(shop, 'DROP TABLE shop.cards')
+    for path in shop.cluster.directory.rglob('snapshots/*/manifest.json'):
+        path.write_text(json.dumps({k: v for k, v in json.loads(path.read_text()).items()
+                                    if k not in ('cluster_id', 'grants', 'crc32c')}))
+    assert UNMASKED in shop.run('restoresnapshot', '-t', 's', status=1)
+    shop.run('restoresnapshot', '-t', tag)
+
+
+def test_each_node_looks_for_the_masks_of_its_own_tables(make_cluster):
+    shop = Shop(make_cluster({'dc1': 2}, *FEATURES, 'authenticator=PasswordAuthenticator'), None)
+    shop.cql(f'CREATE KEYSPACE shop {ONE}', 'CREATE TABLE shop.t (k int PRIMARY KEY)',
+             'CREATE TABLE shop.cards (id int PRIMARY KEY, card text) '
+             'WITH allow_auto_snapshot = false')
+    shop.run('snapshot', '-t', 's', '-kt', 'shop.t')
+    nodetool(shop.cluster.nodes[1], 'snapshot', '-t', 's', 'shop')
+    shop.cql(MASK + 'DEFAULT', 'DROP TABLE shop.cards')
+    assert UNMASKED in shop.run('restoresnapshot', '-t', 's', status=1)
+
+
+@pytest.mark.parametrize('keeps_second', [True, False])
+def test_only_the_last_drop_of_a_name_is_trusted(shop, keeps_second):
+    shop.run('backup', shop.place)
+    restore = 'restoresnapshot', '-t', tag_of(shop, 'DROP TABLE shop.cards')
+    shop.run(*restore)
+    shop.cql('REVOKE SELECT ON shop.cards FROM app')
+    second = tag_of(shop, 'DROP TABLE shop.cards')
+    if not keeps_second:
+        shop.run('clearsnapshot', '-t', second)
+    assert '--grants none' in shop.run('restorebackup', shop.place, UNMASKED, status=1)
+    assert UNMASKED in shop.run(*restore, status=1)
+    assert 'grant them again' in shop.run(*restore, UNMASKED, status=2)
+    assert [shop.card(r, 'shop.cards') for r in ('app', 'cassandra')] == ['refused', '4111']
+
+
+def test_a_dropped_column_may_have_had_a_mask(shop):
+    shop.run('backup', shop.place)
+    shop.run('snapshot', '-t', 's', 'shop')
+    shop.cql(MASK + 'DEFAULT', 'ALTER TABLE shop.cards DROP card')
+    assert 'may have had a mask' in shop.run(*shop.into('shop.copy'), status=1)
+    tag_of(shop, 'DROP TABLE shop.cards')
+    assert 'may have had a mask' in shop.run('restoresnapshot', '-t', 's', status=1)
+    shop.run('restoresnapshot', '-t', 's', UNMASKED)
+    assert shop.card('app', 'shop.cards') == '4111'
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize('shop', [[OFTEN]], indirect=True)
+def test_the_moment_before_a_drop_needs_no_snapshot(shop):
+    turn_on(shop.node, shop.place)
+    earlier = moment()
+    shop.cql('ALTER TABLE shop.cards WITH allow_auto_snapshot = false', MASK + 'DEFAULT',
+             'REVOKE SELECT ON shop.cards FROM app', 'GRANT SELECT ON shop.cards TO op')
+    shop.run('backupstatus')  # the node has noted these states by then
+    moment()
+    shop.cql('DROP TABLE shop.cards')
+    said = shop.run('restorebackup', shop.place, 'shop.cards')
+    assert [shop.card(r, 'shop.cards') for r in ('app', 'op')] == ['refused', '****']
+    shop.run(*re.search(r'run: nodetool (.*)', said)[1].split())
+    assert shop.card('app', 'shop.cards_before') == 'refused'
+    assert UNMASKED in shop.run(*shop.into('shop.early'), '--time', earlier, status=1)

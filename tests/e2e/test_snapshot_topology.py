@@ -152,8 +152,11 @@ def automatic(node):
 
 def test_a_node_that_is_down_stops_the_restore_before_it_begins(make_cluster):
     ring = Ring(make_cluster, 3, 3)
-    first, _, third = ring.nodes
+    first, second, third = ring.nodes
+    nodetool(third, 'clearsnapshot', '-t', 's')
     restore(first)
+    nodetool(second, 'clearsnapshot', '-t', 's')
+    assert 'too few replicas of ks.t' in restore(first, status=1)
     ring.cluster.stop(third)
     ring.cluster.sees(first, 'ks.t')
     ring.cluster.wire(first).query('DROP TABLE ks.t')
@@ -161,7 +164,7 @@ def test_a_node_that_is_down_stops_the_restore_before_it_begins(make_cluster):
     assert 'nothing was restored' in nodetool(first, *words, status=1)
     assert not ring.cluster.wire(first).query(
         "SELECT id FROM system_schema.tables WHERE keyspace_name = 'ks'").rows
-    nodetool(first, *words, '-cl', 'QUORUM')
+    assert f'{third}: it is down' in nodetool(first, *words, '-cl', 'QUORUM')
     assert len(ring.cluster.wire(first).query('SELECT k FROM ks.t', cl='QUORUM').rows) == len(KEYS)
 
 
@@ -181,3 +184,23 @@ def test_a_keyspace_whose_tables_had_rows_on_different_nodes(make_cluster):
     assert [len(c.query(f'SELECT k FROM ks.{t}').rows) for t in 'tuv'] == [len(KEYS), 1, 1]
     nodetool(second, 'clearsnapshot', '--all')
     assert 'may be missing' in nodetool(first, *words, status=2)
+
+
+def test_unrelated_snapshots_with_one_tag(make_cluster):
+    ring = Ring(make_cluster, 2, 2)
+    first, second = ring.nodes
+    path = ring.snapshot(second) / 'manifest.json'
+    text = path.read_text()
+    manifest = json.loads(text)
+    del manifest['crc32c']
+    path.write_text(json.dumps(manifest | {'created_ms': manifest['created_ms'] - 7200_000}))
+    assert 'more than an hour apart' in restore(first, status=1)
+    path.write_text(text)
+
+    nodetool(first, 'clearsnapshot', '-t', 's')
+    nodetool(first, 'snapshot', '-t', 's', 'ks')
+    said = restore(first, status=1)
+    assert all(words in said for words in ('dropped or truncated', first, second, '--local'))
+    assert ring.keys() == []
+    restore(second, '--local')
+    assert ring.keys() == KEYS

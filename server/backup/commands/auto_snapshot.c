@@ -11,6 +11,7 @@
  *
  * Before the statement is proposed, every node that is up says whether it has reached its limit of
  * snapshots. Afterwards no limit counts, because the rows would be lost. */
+#include "cql/access/resource.h"
 #include "cql/types/type.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/relay.h"
@@ -86,7 +87,8 @@ struct room_for_snapshot {
 
 /* Decides whether a snapshot of these tables can be added to the automatic ones in the list, and to
  * so many that are pending. */
-static struct room_for_snapshot find_room(const struct snapshot_list *all, size_t pending_count,
+static struct room_for_snapshot find_room(struct admin *a, const struct snapshot_list *all,
+                                          size_t pending_count,
                                           const struct snapshot_tables *tables)
 {
     struct map names = snapshot_tables_by_name(tables);
@@ -98,7 +100,8 @@ static struct room_for_snapshot find_room(const struct snapshot_list *all, size_
             is_namesake &= map_get(&names, bytes_str(t->name)) != NULL;
         count += m->is_kept;
         namesakes_count += is_namesake;
-        if (is_namesake && (oldest == NULL || m->created_ms < oldest->created_ms))
+        if (is_namesake && (oldest == NULL || m->created_ms < oldest->created_ms) &&
+            !snapshot_is_being_restored(a, m))
             oldest = m;
     }
     map_free(&names);
@@ -198,6 +201,25 @@ static void shards_told(struct admin_request *r)
     (have_all_answered(r) ? forget_done : end_attempt)(r);
 }
 
+static void record_grants(struct admin_request *r, const struct access *a,
+                          struct snapshot_manifest *m)
+{
+    struct buf all = buf_in(&r->arena);
+    for (uint32_t i = 0; a && i < a->roles_count; i++)
+        for (uint32_t k = 0; k < a->roles[i].grants_count; k++) {
+            const struct access_grant *g = &a->roles[i].grants[k];
+            if (!snapshot_has_dropped(m, resource_keyspace(g->resource),
+                                      resource_table(g->resource)))
+                continue;
+            struct snapshot_grant one = {arena_cstr(&r->arena, g->resource), a->roles[i].id,
+                                         g->permissions};
+            buf_put(&all, &one, sizeof one);
+        }
+    m->has_grants = true;
+    m->grants = (void *)all.p;
+    m->grants_count = all.n / sizeof *m->grants;
+}
+
 static err_t write_manifest(struct admin_request *r, const struct metadata_loss *loss,
                             struct snapshot_tables tables, struct fail *fail)
 {
@@ -206,9 +228,11 @@ static err_t write_manifest(struct admin_request *r, const struct metadata_loss 
     struct view *v = control_view_before(a->control, loss);
     struct snapshot_manifest m = snapshot_manifest_new(r, v, tables, tag_of(loss, &r->arena),
                                                        a->options.auto_snapshot_ttl_us / 1000);
-    view_unref(v);
     m.is_kept = true;
-    m.has_grants &= !loss->has_gap;
+    m.drops_keyspace = loss->drops_keyspace;
+    if (!loss->is_truncation && !loss->has_gap)
+        record_grants(r, v->access, &m);
+    view_unref(v);
     m.created_ms = loss->at.us / 1000;
     struct buf schema = buf_in(&r->arena);
     schema_encode(loss->before->schema, &schema);
@@ -267,6 +291,32 @@ static struct snapshot_tables tables_to_save(struct admin_request *r,
     return out;
 }
 
+static bool drops_again(const struct metadata_loss *loss, const struct snapshot_manifest *m)
+{
+    if (loss->is_truncation || !snapshot_is_of_drop(m) || m->created_ms >= loss->at.us / 1000)
+        return false;
+    for (size_t i = 0; i < loss->tables_count; i++)
+        if (snapshot_has_dropped(m, loss->tables[i]->keyspace, loss->tables[i]->name))
+            return true;
+    return false;
+}
+
+/* Marks the snapshots of earlier DROPs of the same names. A damaged one is not trusted anyway. */
+static err_t supersede(struct admin_request *r, const struct metadata_loss *loss,
+                       struct snapshot_list *all, struct fail *fail)
+{
+    snapshot_list_for_each (m, all) {
+        struct fail own = {.arena = &r->arena};
+        if (m->is_superseded || !drops_again(loss, m))
+            continue;
+        err_t err = files(r)->supersede(ctx_of(r), m->directory, &own);
+        if (err != OK && err != ERR_CORRUPT)
+            return fail_set(fail, err, "%.*s", BYTES_FMT(own.message));
+        m->is_superseded = true;
+    }
+    return OK;
+}
+
 static void save(struct admin_request *r, struct attempted_loss *l, struct snapshot_list *all)
 {
     struct attempt *x = r->state;
@@ -282,11 +332,13 @@ static void save(struct admin_request *r, struct attempted_loss *l, struct snaps
         fail_set(&x->fail, ERR_IO, SNAPSHOT_PARTIAL_TEXT, strerror(all->error));
         return;
     }
+    if (supersede(r, loss, all, &x->fail) != OK)
+        return;
     l->is_done = tables.count == 0 || write_manifest(r, loss, tables, &x->fail) == OK;
     if (tables.count == 0 || !l->is_done)
         return;
     x->has_written = true;
-    struct snapshot_manifest *displaced = find_room(all, 0, &tables).displaced;
+    struct snapshot_manifest *displaced = find_room(r->admin, all, 0, &tables).displaced;
     if (displaced)
         displace(r, displaced);
 }
@@ -447,7 +499,7 @@ err_t snapshot_clear_pending(struct admin_request *r, const char *tag, int64_t l
 static bool has_room(struct admin_request *r)
 {
     struct snapshot_list all = snapshot_list_all(r->admin, &r->arena);
-    return !find_room(&all, count_pending(r->admin), r->state).is_full;
+    return !find_room(r->admin, &all, count_pending(r->admin), r->state).is_full;
 }
 
 /* An empty table gets no snapshot, and displaces none. */

@@ -18,6 +18,12 @@
 #include "server/backup/commands/restore_purges.h"
 #include "server/backup/commands/route_snapshot.h"
 #include "server/backup/commands/snapshot_coverage.h"
+#include "server/backup/documents/restorable.h"
+
+#include <stdlib.h>
+
+/* Snapshots with one tag count as one if they were taken within this time. */
+enum { SPREAD_MS_MAX = 3600 * 1000 };
 
 struct restoring {
     /* One question for each directory of the snapshot that has wanted rows. */
@@ -32,10 +38,13 @@ struct restoring {
     admin_route *after_statements;
     struct buf copies; /* a struct restored_copy for each table with rows */
     bool is_unflushed; /* of any question */
-    bool lacks_grants; /* of a table that is created */
+    /* The grants on a table that is created are unknown, or are in the snapshot but outdated. */
+    bool lacks_grants, withholds_grants;
     enum consistency cl;
     int64_t began_ms;
-    /* The arguments of the steps. Their "first" has the tables that had never been written to. */
+    json_int_t checked_count; /* of the snapshots that canrestore has found */
+    /* The arguments of the steps. Their "first" has the tables that had never been written to, and
+     * their "judged" those whose later masks have been looked for. */
     json_t *step_args;
     /* See restorepart_merge(). */
     json_t *answer;
@@ -51,11 +60,25 @@ static void restoring_free(struct admin_request *r)
     json_decref(x->answer);
 }
 
+bool snapshot_is_being_restored(struct admin *a, const struct snapshot_manifest *m)
+{
+    list_for_each(it, &a->requests)
+    {
+        const struct admin_request *r = container_of(it, struct admin_request, item);
+        const struct restoring *x = r->clean_up == restoring_free && !r->answered ? r->state : NULL;
+        for (size_t i = 0; x && i < x->questions_count; i++)
+            if (strcmp(x->questions[i].manifest->directory, m->directory) == 0)
+                return true;
+    }
+    return false;
+}
+
 /* --- The answer ------------------------------------------------------------------------------- */
 
 /* The answer of a step has counts: "rows", "snapshots", "sent" and "shortfalls", each of which has
  * a warning. It has sets, which are objects: "tables" with rows, "made", "warnings", "first", and
- * "found", the wanted tables and their keyspaces. "parts" is for snapshot_coverage.h. */
+ * "found", the wanted tables and their keyspaces. "parts" is for snapshot_coverage.h, and
+ * "origins" for refuse_mixed(). */
 void restorepart_merge(json_t *sum, json_t *answer)
 {
     const char *name;
@@ -141,6 +164,39 @@ static void add_copy(struct admin_request *r, const struct snapshot_manifest *m,
     buf_put(&x->copies, &copy, sizeof copy);
 }
 
+static void note_origin(struct admin_request *r, const struct snapshot_manifest *m,
+                        const struct snapshot_table *t)
+{
+    const struct restoring *x = r->state;
+    json_array_append_new(json_member(x->answer, "origins", json_array),
+                          json_pack("{s:s,s:s,s:I,s:o}", "table", t->name, "identity",
+                                    identity_of(r, t->id, t->incarnation), "created_ms",
+                                    (json_int_t)m->created_ms, "address",
+                                    json_of_ip(r->admin->node->internode)));
+}
+
+/* True if this node has to find out whether the table has got masks since the snapshot. For its own
+ * tables the node that relays a step has done that, and it may know more of the DROP. */
+static bool may_be_outdated(struct admin_request *r, const struct snapshot_manifest *m,
+                            const struct table *t, const char *name)
+{
+    struct restoring *x = r->state;
+    const struct view *v = control_view(r->admin->control);
+    if (has(x->step_args, "judged", name))
+        return false;
+    if (m->cluster_id)
+        return strcmp(m->cluster_id, uuid_text(v->cluster_id.b, &r->arena)) == 0;
+    /* An earlier release has recorded no cluster, and no grants at a DROP. */
+    return !restore_drops_is_last(&x->drops, m, t);
+}
+
+/* True if this node creates all that a dropped keyspace had, and not only single tables. */
+static bool creates_keyspace(struct admin_request *r, const struct snapshot_manifest *m)
+{
+    const char *const *tables;
+    return m->drops_keyspace && !is_step(r) && admin_list(r, "tables", &tables) == 0;
+}
+
 /* Checks a wanted table of the manifest, and notes the statements that create it if it is missing.
  * The snapshot's schema is read into *was unless it has been. */
 static err_t plan_table(struct admin_request *r, const struct snapshot_manifest *m,
@@ -155,9 +211,12 @@ static err_t plan_table(struct admin_request *r, const struct snapshot_manifest 
         return fail_set(fail, ERR_NOT_FOUND, "%s does not contain the definition of the table %s",
                         m->directory, name);
     x->statements.was = *was;
+    x->drops.is_copy_outdated = may_be_outdated(r, m, t, name);
     TRY(restore_check_table(r, &x->statements, t, name, fail));
     note(x, "found", bytes_str(name));
     note(x, "found", t->keyspace);
+    if (!m->is_kept && !t->is_system)
+        note_origin(r, m, entry);
     if (entry->shards.count && !t->is_system) /* even a new cluster has written to those */
         add_copy(r, m, entry, t);
     if (exists)
@@ -165,8 +224,12 @@ static err_t plan_table(struct admin_request *r, const struct snapshot_manifest 
     bool has_keyspace = schema_keyspace(x->statements.is, t->keyspace) != NULL;
     x->lacks_grants |=
         !restore_drops_find(&x->drops, *was, t->keyspace, has_keyspace ? t->name : BYTES_NULL);
-    statements_add_table(&x->statements, t, t->keyspace, t->name);
-    statements_add_views(&x->statements, t, t->keyspace);
+    x->withholds_grants |=
+        m->grants_count && !restore_drops_find(&x->drops, *was, t->keyspace, t->name);
+    if (!creates_keyspace(r, m)) {
+        statements_add_table(&x->statements, t, t->keyspace, t->name);
+        statements_add_views(&x->statements, t, t->keyspace);
+    }
     note(x, "made", bytes_str(name));
     return OK;
 }
@@ -188,6 +251,35 @@ static err_t note_kept(struct admin_request *r, const struct snapshot_manifest *
             !permissions_original_of(x->statements.is, t))
             json_object_set_new(kept, backup_table_of(t, &r->arena).name,
                                 json_string(identity_of(r, t->id, t->incarnation)));
+    return OK;
+}
+
+/* Plans the wanted tables of a dropped keyspace of which this node had no rows, and whatever else
+ * the keyspace had. */
+static err_t plan_keyspace(struct admin_request *r, const struct snapshot_manifest *m,
+                           struct schema *was, const struct keyspace *ks, struct fail *fail)
+{
+    struct restoring *x = r->state;
+    const struct table *t;
+    bool is_wanted = false;
+    for (size_t i = 0; (t = schema_next_table(was, ks, &i));) {
+        struct snapshot_table entry = snapshot_table_new(r, t);
+        if (!table_traits(t)->is_in_backups || !snapshot_is_asked(r, entry.name))
+            continue;
+        is_wanted = true;
+        if (!has(x->answer, "found", entry.name))
+            TRY(plan_table(r, m, &entry, &was, fail));
+        /* A node that has skipped entries records no grants, and ignores that option. */
+        if (!t->options.allow_auto_snapshot && m->has_grants)
+            warn(x,
+                 arena_printf(&r->arena,
+                              "the snapshot has no rows of %s, which had allow_auto_snapshot = "
+                              "false",
+                              entry.name),
+                 true);
+    }
+    if (is_wanted && creates_keyspace(r, m))
+        statements_add_keyspace(&x->statements, ks, ks->name);
     return OK;
 }
 
@@ -245,12 +337,14 @@ static err_t plan_manifest(struct admin_request *r, const struct snapshot_manife
     struct snapshot_tables wanted = snapshot_asked_tables(r, m);
     struct schema *was = NULL;
     const struct view *v = control_view(r->admin->control);
-    /* The node that relays a step has judged the masks, and may know more of the DROP. */
-    x->drops.is_copy_outdated = !is_step(r) && !(m->is_kept && m->has_grants) && m->cluster_id &&
-                                strcmp(m->cluster_id, uuid_text(v->cluster_id.b, &r->arena)) == 0;
     err_t err = m->is_kept && !is_step(r) ? note_kept(r, m, &was, fail) : OK;
     for (size_t i = 0; err == OK && i < wanted.count; i++)
         err = plan_table(r, m, &wanted.items[i], &was, fail);
+    const struct keyspace *ks;
+    bool has_more = m->drops_keyspace && !is_step(r);
+    for (size_t i = 0; err == OK && has_more && (ks = schema_next_keyspace(was, &i));)
+        if (snapshot_is_of_dropped_keyspace(m, ks->name))
+            err = plan_keyspace(r, m, was, ks, fail);
     if (err == OK && was)
         statements_add_access(&x->statements, NULL, v->access, false);
     if (was)
@@ -293,7 +387,12 @@ static err_t check_plan(struct admin_request *r, const char *tag, struct fail *f
         return err != OK ? err : fail_set(fail, ERR_NOT_FOUND, "Snapshot %s does not exist", tag);
     if (err != OK)
         omit(r, "a directory of the snapshot", fail->message);
-    if (r->admin->node->access.authorizes && x->lacks_grants)
+    if (r->admin->node->access.authorizes && x->withholds_grants)
+        warn(x,
+             bytes_str("the permissions in the snapshot were not restored, because a table of the "
+                       "same name was dropped later: grant them again"),
+             true);
+    else if (r->admin->node->access.authorizes && x->lacks_grants)
         warn(x,
              bytes_str("the permissions on what was created are not all known: grant them again"),
              false);
@@ -362,6 +461,7 @@ static bool begin(struct admin_request *r)
     if (!is_step(r)) {
         json_object_del(x->step_args, "kept");
         json_object_del(x->step_args, "first");
+        json_object_del(x->step_args, "judged");
         json_object_set_new(x->step_args, "began_ms", json_integer(x->began_ms));
     }
     x->began_ms = number_at(x->step_args, "began_ms");
@@ -399,7 +499,6 @@ static void check_purges(struct admin_request *r)
     for (size_t i = 0; i < copies.count; i++)
         if (copies.items[i].is_first)
             note(x, "first", bytes_str(copies.items[i].table));
-    json_object_del(x->answer, "parts");
     admin_answer(r, json_incref(x->answer));
 }
 
@@ -546,6 +645,8 @@ static bool refuse_failures(struct admin_request *r, const char *outcome)
 {
     const struct restoring *x = r->state;
     const char *failures = relay_failures(r, true), *advice = "";
+    if (failures && strstr(failures, RELAY_UNKNOWN_COMMAND))
+        advice = ". Until all nodes are upgraded, run the command on each node with --local";
     if (failures == NULL && x->cl == CL_ALL) {
         failures = relay_failures(r, false);
         advice = ". To go on without these nodes, give a lower consistency level with -cl";
@@ -556,20 +657,45 @@ static bool refuse_failures(struct admin_request *r, const char *outcome)
     return failures != NULL;
 }
 
-static void report_coverage(struct admin_request *r)
+/* Returns the tables among those "found" in the answer whose coverage is that or worse. */
+static struct names covered_at_best(struct admin_request *r, const json_t *answer,
+                                    enum snapshot_coverage best)
 {
-    struct restoring *x = r->state;
     struct names partial = names_in(&r->arena);
     const char *name;
     json_t *value;
-    json_object_foreach(json_object_get(x->answer, "found"), name, value)
+    json_object_foreach(json_object_get(answer, "found"), name, value)
     {
         const char *dot = strchr(name, '.');
         if (dot &&
             !is_system(control_view(r->admin->control), bytes_of(name, (size_t)(dot - name))) &&
-            !snapshot_coverage_is_whole(json_object_get(relay_sum(r), "parts"), name))
+            snapshot_coverage_of(json_object_get(relay_sum(r), "parts"), name) >= best)
             names_add(&partial, bytes_str(name));
     }
+    return partial;
+}
+
+/* An automatic snapshot is not refused, because nodes without rows take none. Returns true after a
+ * refusal. */
+static bool refuse_stale(struct admin_request *r)
+{
+    const struct restoring *x = r->state;
+    struct names stale = covered_at_best(r, relay_sum(r), COVERAGE_MAY_BE_STALE);
+    if (stale.count && !json_object_get(x->step_args, "kept"))
+        admin_refuse_err(
+            r, ERR_INVALID,
+            arena_printf(&r->arena,
+                         "nothing was restored: too few replicas of %s have the snapshot, so it "
+                         "may lack writes and deletions that were acknowledged at QUORUM. To "
+                         "accept that, run the command with --local on each node that has it",
+                         names_text(&stale, &r->arena)));
+    return r->answered;
+}
+
+static void report_coverage(struct admin_request *r)
+{
+    struct restoring *x = r->state;
+    struct names partial = covered_at_best(r, x->answer, COVERAGE_HAS_GAPS);
     if (partial.count)
         warn(x,
              arena_printf(&r->arena,
@@ -595,8 +721,18 @@ static void nodes_restored(struct admin_request *r)
     struct restoring *x = r->state;
     if (refuse_failures(r, "the restore is incomplete"))
         return;
+    const char *skipped = relay_failures(r, false);
+    if (skipped)
+        warn(x,
+             arena_printf(&r->arena,
+                          "some nodes were skipped (%s). Run the command again when they are back",
+                          skipped),
+             false);
     json_object_del(x->answer, "snapshots");
     restorepart_merge(x->answer, (json_t *)relay_sum(r));
+    if (number_at(x->answer, "snapshots") < x->checked_count)
+        warn(x, bytes_str("a snapshot was deleted, or its node went down, before it was restored"),
+             true);
     if (!admin_flag(r, "local"))
         report_coverage(r);
     const json_t *a = complete_answer(x);
@@ -634,15 +770,67 @@ static bool refuse_unknown(struct admin_request *r, const char *argument)
     return r->answered;
 }
 
+/* Returns why two snapshots of a table do not belong together, or NULL. */
+static const char *mismatch_of(const json_t *a, const json_t *b)
+{
+    if (!json_equal(json_object_get(a, "identity"), json_object_get(b, "identity")))
+        return "the table was dropped or truncated between them";
+    return llabs(number_at(a, "created_ms") - number_at(b, "created_ms")) > SPREAD_MS_MAX
+               ? "they were taken more than an hour apart"
+               : NULL;
+}
+
+/* Each node chooses its own tags, so one tag may name unrelated snapshots. Returns true after a
+ * refusal. */
+static bool refuse_mixed(struct admin_request *r)
+{
+    const json_t *all = json_object_get(relay_sum(r), "origins");
+    json_t *oldest = json_object(), *origin;
+    size_t i;
+    json_array_foreach(all, i, origin)
+    {
+        const json_t *other = json_object_get(oldest, text_at(origin, "table"));
+        if (other == NULL || number_at(origin, "created_ms") < number_at(other, "created_ms"))
+            json_object_set(oldest, text_at(origin, "table"), origin);
+    }
+    json_array_foreach(all, i, origin)
+    {
+        const json_t *other = json_object_get(oldest, text_at(origin, "table"));
+        const char *why = other ? mismatch_of(other, origin) : NULL;
+        if (why && !r->answered)
+            admin_refuse(r, 409,
+                         "nothing was restored: the snapshots %s of %s on %s (%s) and on %s (%s) "
+                         "do not belong together, because %s. Clear the wrong one, or restore "
+                         "each one that you want on its node with --local",
+                         admin_text(r, "tag"), text_at(origin, "table"), text_at(other, "address"),
+                         backup_time_text(&r->arena, number_at(other, "created_ms")),
+                         text_at(origin, "address"),
+                         backup_time_text(&r->arena, number_at(origin, "created_ms")), why);
+    }
+    json_decref(oldest);
+    return r->answered;
+}
+
+static void note_judged(struct admin_request *r, const json_t *answer)
+{
+    const struct restoring *x = r->state;
+    json_object_update(json_member(x->step_args, "judged", json_object),
+                       json_object_get(answer, "found"));
+}
+
 static void nodes_checked(struct admin_request *r)
 {
     struct restoring *x = r->state;
     if (refuse_failures(r, "nothing was restored") || refuse_unknown(r, "keyspaces") ||
         refuse_unknown(r, "tables"))
         return;
+    if (!admin_flag(r, "local") && (refuse_mixed(r) || refuse_stale(r)))
+        return;
     json_t *first = json_object_get(relay_sum(r), "first");
     if (first)
         json_object_set(x->step_args, "first", first);
+    note_judged(r, relay_sum(r));
+    x->checked_count = number_at(relay_sum(r), "snapshots");
     x->after_statements = restore_on_nodes;
     make_next(r);
 }
@@ -654,6 +842,9 @@ static void nodes_checked(struct admin_request *r)
  * "shortfalls", "warnings": [texts]} */
 void route_restoresnapshot(struct admin_request *r)
 {
-    if (begin(r))
-        ask_nodes(r, "canrestore", nodes_checked);
+    if (!begin(r))
+        return;
+    const struct restoring *x = r->state;
+    note_judged(r, x->answer);
+    ask_nodes(r, "canrestore", nodes_checked);
 }
