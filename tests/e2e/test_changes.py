@@ -364,7 +364,8 @@ def test_a_move_leaves_the_log_behind(pair, driver):  # noqa: F811
     source.execute('CREATE TABLE no_scylla_cdc_log (p int PRIMARY KEY)')
     for table in 't', 'no_scylla_cdc_log':
         source.execute(f'INSERT INTO {table} (p) VALUES (1)')
-    assert "ALTER TABLE ... WITH cdc = {'delta': 'full'," in pair.run('k').stderr
+    assert "ALTER TABLE ... WITH cdc = {'delta': 'full'," in pair.run('k', status=1).stderr
+    pair.run('--leave-out', 'k')
     for table in 't', 'no_scylla_cdc_log':
         assert target.execute(f'SELECT p FROM k.{table}').all() == [(1,)]
     assert target.execute("SELECT table_name FROM system_schema.tables WHERE keyspace_name = 'k'"

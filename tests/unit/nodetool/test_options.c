@@ -121,7 +121,7 @@ static void test_help(void **state)
         nodetool_help_command(&b, c);
         assert_memory_equal(b.p, "NAME\n        nodetool ", 22);
     }
-    assert_int_equal(nodetool_commands_count(), 169);
+    assert_int_equal(nodetool_commands_count(), 170);
 }
 
 static void test_sizes(void **state)
