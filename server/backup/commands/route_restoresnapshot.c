@@ -450,7 +450,7 @@ static bool begin(struct admin_request *r)
                                            .are_views_optional = true,
                                            .warnings = json_array(),
                                            .created = json_object()},
-                            .drops = {r},
+                            .drops = {.request = r},
                             .cl = cl,
                             .began_ms = snapshot_now_ms(r->admin),
                             .copies = buf_in(&r->arena),
