@@ -76,7 +76,10 @@ void __wrap_first_votes_note(struct first_votes *f, const struct table *rounds)
 WRAPS(electorate_is_written);
 bool __wrap_electorate_is_written(const struct electorate *e, uint32_t replicas)
 {
-    if (plant_is(PLANT_DECIDED_AS_WRITTEN))
+    /* An unsettled drop loses only records of writes that too few replicas have stored. */
+    const struct table *t = schema_table_by_id(e->all.view->schema, &e->table_id);
+    if (plant_is(PLANT_DECIDED_AS_WRITTEN) ||
+        (plant_is_sought(PLANT_DROP_UNSETTLED) && (!t || bytes_equal_str(t->name, "passing"))))
         return true;
     bool is_written = __real_electorate_is_written(e, replicas);
     if (is_written)
