@@ -111,8 +111,8 @@ static void on_ready(void *context, struct net_connection *c, err_t err, const s
     struct asked *k = context;
     k->connecting = false;
     k->c = err == OK ? c : NULL;
-    /* Where only TLS is spoken the connection is closed. */
-    k->probe->is_closed |= err == ERR_UNAUTHORIZED || err == ERR_LOST;
+    /* A TLS port closes the connection. A node that accepts no login yet says Overloaded. */
+    k->probe->is_closed |= err == ERR_UNAUTHORIZED || err == ERR_LOST || err == ERR_OVERLOADED;
 }
 
 static void put_question(struct asked *k, uint64_t tag, const char *text, enum consistency level)
