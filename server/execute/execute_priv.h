@@ -53,13 +53,13 @@ struct read_met {
 };
 /* Returns that for the read in hand and those that it has followed. */
 struct read_met request_met(const struct request *r);
-/* Takes over a reference to a statement until the request is done. */
 /* Counts memory that r holds until its end. Returns false if that overdraws the shard's budget, in
  * which case later requests wait. */
 bool request_charge(struct request *r, size_t bytes);
 /* Like statement_compile(), and charges the statement to r. */
 err_t request_compile(struct request *r, struct bytes text, struct bytes keyspace,
                       struct statement **out) MUST_USE;
+/* Takes over a reference to a statement until the request is done. */
 void request_keep_statement(struct request *r, struct statement *s);
 /* Answers with an error if somebody still waits for it. request_done() then ends the request. */
 void request_fail(struct request *r, err_t err);
@@ -96,9 +96,9 @@ static inline uint64_t prepared_user(const struct caller *c)
 struct prepared *prepared_find(struct execute_host *h, struct bytes id);
 /* Takes over what a PREPARE made, unless what is there is of a newer schema. Text and keyspace are
  * copied. */
+void prepared_put(struct execute_host *h, const struct prepared_form *f);
 /* The memory that the cache holds for a statement, which may be NULL. */
 size_t prepared_bytes(struct bytes text, struct bytes keyspace, const struct statement *s);
-void prepared_put(struct execute_host *h, const struct prepared_form *f);
 void prepared_free(struct execute_host *h, struct prepared *p);
 /* Compiles p again if the schema has moved on. Returns false when p is stale: whoever executes it
  * must prepare it again. */
